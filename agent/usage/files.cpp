@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cmath>
 #include <fstream>
 #include <functional>
 
@@ -15,9 +16,8 @@ namespace {
 
 // It is in the host's byte order, and never crosses a sector.
 struct RingSlot {
-  std::uint32_t interval = 0;  // The sample's time in intervals since 1970.
-  std::uint32_t known = 0;     // One bit for each figure.
-  std::array<float, Figure::count> values{};
+  std::uint32_t interval = 0;                 // The sample's time in intervals since 1970.
+  std::array<float, Figure::count> values{};  // An unknown figure is not a number.
 };
 static_assert(sizeof(RingSlot) == 32);
 
@@ -28,11 +28,9 @@ constexpr std::uint32_t ring_slots = usage_kept_s / usage_interval_s;
 void UsageFiles::write(const std::string& series, std::int64_t time,
                        const UsageValues& values) const {
   RingSlot slot{static_cast<std::uint32_t>(time / usage_interval_s)};
-  for (std::size_t figure = 0; figure < Figure::count; ++figure) {
-    if (values[figure]) slot.known |= 1U << figure;
-    slot.values[figure] = static_cast<float>(values[figure].value_or(0));
-  }
-  if (slot.known == 0) return;
+  if (values == UsageValues{}) return;
+  for (std::size_t figure = 0; figure < Figure::count; ++figure)
+    slot.values[figure] = static_cast<float>(values[figure].value_or(std::nan("")));
   const std::string path = directory_ + "/" + series;
   constexpr int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW;
   UniqueFd file(::open(path.c_str(), flags, 0600));
@@ -53,7 +51,7 @@ void UsageFiles::read(const std::string& series, std::int64_t shift, UsageHistor
     if (slot.interval % ring_slots != index) continue;
     UsageValues values;
     for (std::size_t figure = 0; figure < Figure::count; ++figure) {
-      if ((slot.known >> figure & 1) != 0) values[figure] = slot.values[figure];
+      if (!std::isnan(slot.values[figure])) values[figure] = slot.values[figure];
     }
     history.add(slot.interval * usage_interval_s + shift, values);
   }

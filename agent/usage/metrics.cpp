@@ -16,6 +16,7 @@ constexpr UsageFamily usage_families[Figure::count] = {
     {"disk_written_bytes_total", "counter", "Data written to disks."},
     {"network_receive_bytes_total", "counter", "Data received from the network."},
     {"network_transmit_bytes_total", "counter", "Data sent to the network."},
+    {"guest_memory_used_bytes", "gauge", "Memory that the guest reports as used."},
 };
 
 using LabeledSubjects = std::vector<std::pair<Exposition::Labels, const UsageSampler::Subject*>>;
@@ -26,6 +27,7 @@ void add_usage(Exposition& out, const std::string& prefix, const LabeledSubjects
   out.family(prefix + "memory_size_bytes", "gauge", "Size of the memory.");
   for (const auto& [labels, subject] : all) out.sample(subject->size.memory_bytes, labels);
   for (std::size_t figure = 0; figure < Figure::count; ++figure) {
+    if (figure == Figure::guest_memory && prefix == "host_") continue;
     const UsageFamily& family = usage_families[figure];
     out.family(prefix + family.name, family.type, family.help);
     for (const auto& [labels, subject] : all) {

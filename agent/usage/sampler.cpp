@@ -78,7 +78,7 @@ void UsageSampler::read_next_disks(std::int64_t time, Time began) {
   disks_due_.pop_front();
   offload<UsageReading>(
       deps_.executor, {Pool::usage, "usage disks " + asked->value}, disks_limit,
-      [source = deps_.source, asked] { return source->read_disks(*asked); },
+      [source = deps_.source, asked] { return source->query_vm(*asked); },
       [this, time, began, name = *asked, running = Running(asked)](const auto& reading) {
         if (!reading) {
           overdue_disks_[name] = running;

@@ -18,7 +18,7 @@ void UsageMeter::take(const UsageReading& reading, const UsageSize& size, Time n
     if (!is_plausible_usage(reading.values[figure])) continue;
     std::optional<Last>& last = last_[figure];
     Last next{reading.at, now, reading.origin, *reading.values[figure], {}};
-    if (figure == Figure::memory) {
+    if (figure == Figure::memory || figure == Figure::guest_memory) {
       if (size.memory_bytes > 0) next.value = std::min(next.value, size.memory_bytes);
       next.current = next.value;
     } else if (last && last->origin == next.origin && last->value <= next.value) {

@@ -1,6 +1,7 @@
 #include "resources/guest/qemu_agent_protocol.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -224,6 +225,33 @@ std::string status_request(std::int64_t pid) {
 
 std::string set_time_request(std::int64_t nanoseconds) {
   return agent_request("guest-set-time", {{"time", nanoseconds}});
+}
+
+std::string file_open_request(const std::string& path) {
+  return agent_request("guest-file-open", {{"path", path}});
+}
+
+std::string file_read_request(std::int64_t handle) {
+  return agent_request("guest-file-read", {{"handle", handle}, {"count", 4096}});
+}
+
+std::string file_close_request(std::int64_t handle) {
+  return agent_request("guest-file-close", {{"handle", handle}});
+}
+
+std::optional<std::int64_t> read_file_handle(std::string_view text) {
+  return integer_field({{"handle", read_answer(text)}}, "handle");
+}
+
+std::optional<double> read_used_memory(std::string_view text) {
+  const std::string file = base64_field(read_answer(text), "buf-b64").value_or("");
+  const auto kib_after = [&](const std::string& key) -> long long {
+    const std::size_t at = file.find(key);
+    return at == file.npos ? -1 : std::strtoll(file.c_str() + at + key.size(), nullptr, 10);
+  };
+  const long long total = kib_after("MemTotal:"), available = kib_after("MemAvailable:");
+  if (available < 0 || total <= available) return std::nullopt;
+  return static_cast<double>(total - available) * 1024;
 }
 
 std::optional<std::int64_t> read_exec(std::string_view text) {

@@ -29,6 +29,10 @@ inline constexpr std::size_t request_max = 192 * 1024;  // Bytes, including esca
 [[nodiscard]] std::string status_request(std::int64_t pid);
 // The time is in nanoseconds since 1970.
 [[nodiscard]] std::string set_time_request(std::int64_t nanoseconds);
+[[nodiscard]] std::string file_open_request(const std::string& path);
+// Reads the first 4 KiB of a file.
+[[nodiscard]] std::string file_read_request(std::int64_t handle);
+[[nodiscard]] std::string file_close_request(std::int64_t handle);
 
 // The readers return none if the text is not a valid response to their request.
 [[nodiscard]] std::optional<std::int64_t> read_exec(std::string_view answer);
@@ -42,6 +46,10 @@ struct ExecStatus {
 // For `guest-network-get-interfaces`. It keeps a few canonical addresses of each interface, and
 // none that is link-local.
 [[nodiscard]] std::optional<ClaimedAddresses> read_interface_addresses(std::string_view answer);
+[[nodiscard]] std::optional<std::int64_t> read_file_handle(std::string_view answer);
+// For a read of /proc/meminfo. Returns the total less the available memory in bytes, as `free`
+// does.
+[[nodiscard]] std::optional<double> read_used_memory(std::string_view answer);
 
 // Returns the output after the token's line, or none if the token does not match.
 [[nodiscard]] std::optional<std::string> output_of(const ExecStatus& status,

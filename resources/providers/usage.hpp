@@ -1,4 +1,4 @@
-// Measures what a host and its VMs use. No figure comes from a guest. (docs/design/USAGE.md)
+// Measures what a host and its VMs use. (docs/design/USAGE.md)
 #pragma once
 #include <array>
 #include <cstdint>
@@ -12,7 +12,16 @@ namespace cierzo {
 
 // The indexes of the figures. Directions are those of the measured VM or host.
 struct Figure {
-  enum : std::size_t { cpu, memory, disk_read, disk_write, network_in, network_out, count };
+  enum : std::size_t {
+    cpu,
+    memory,  // What a VM occupies on its host.
+    disk_read,
+    disk_write,
+    network_in,
+    network_out,
+    guest_memory,  // What the guest of a VM claims to use. No other figure comes from a guest.
+    count
+  };
 };
 
 struct UsageReading {
@@ -34,11 +43,11 @@ class UsageSource {
  public:
   virtual ~UsageSource() = default;
 
-  // Returns everything but the disk counters of the VMs. It never waits for a VM.
+  // Returns the figures that the kernel knows. It never waits for a VM.
   [[nodiscard]] virtual UsageReadings read(const std::vector<InstanceName>& vms) = 0;
-  // Returns the disk counters of a VM, if they are available. It blocks for as long as the VM's
-  // process hangs, unless that is evident beforehand.
-  [[nodiscard]] virtual UsageReading read_disks(const InstanceName& vm) = 0;
+  // Returns the disk counters and the guest memory of a VM, if they are available. It blocks for as
+  // long as the VM's process hangs, unless that is evident beforehand.
+  [[nodiscard]] virtual UsageReading query_vm(const InstanceName& vm) = 0;
 };
 
 }  // namespace cierzo

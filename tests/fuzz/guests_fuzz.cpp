@@ -46,6 +46,8 @@ void check_report(const ProbeResult& probed, std::string_view printed) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   (void)read_exec(input);
+  (void)read_file_handle(input);
+  (void)read_used_memory(input);
   if (const auto status = read_status(input)) {
     check(status->exit_code >= 0 && status->exit_code <= 255, "an exit status");
     (void)output_of(*status, "token");

@@ -21,10 +21,14 @@ struct TopOptions {
 
 constexpr int top_polls_per_update = 4;  // The figures change more slowly than the status.
 
+double used_memory(const api::UsageFigures& used) {
+  return used.has_guest_memory_bytes() ? used.guest_memory_bytes() : used.memory_bytes();
+}
+
 double top_rank(const api::UsageRow& row, const std::string& sort) {
   const api::UsageFigures& used = row.usage();
   if (sort == "cpu") return used.cpu_percent();
-  if (sort == "memory") return used.memory_bytes();
+  if (sort == "memory") return used_memory(used);
   if (sort == "disk") return used.disk_read_bytes_per_s() + used.disk_write_bytes_per_s();
   if (sort == "network") return used.network_in_bytes_per_s() + used.network_out_bytes_per_s();
   return 0;  // The rows arrive sorted by name.
@@ -68,7 +72,7 @@ std::string top_table(const google::protobuf::RepeatedPtrField<api::UsageRow>& a
             {used.has_cpu_percent() ? fmt::format("{:.0f} % of {}", used.cpu_percent(), one.cpus())
                                     : "-"},
             {used.has_memory_bytes()
-                 ? size_text(used.memory_bytes()) + " of " + size_text(one.memory_total_bytes())
+                 ? size_text(used_memory(used)) + " of " + size_text(one.memory_total_bytes())
                  : "-"},
             {size(used.has_disk_read_bytes_per_s(), used.disk_read_bytes_per_s())},
             {size(used.has_disk_write_bytes_per_s(), used.disk_write_bytes_per_s())},
@@ -134,8 +138,9 @@ const Registration top_subcommand({.name = "top",
                                    .summary = "Show the CPU, memory, disk and network use",
                                    .description = R"(
 Lists the hosts and their VMs. Rates are averages over ten seconds. The memory
-of a VM is what it occupies on its host, including the guest's cache. A dash
-marks an unknown figure, as in the first 20 seconds of a VM.
+of a VM is what its guest uses, if it runs Linux and the guest agent. Otherwise
+it is what the VM occupies on its host. A dash marks an unknown figure, as in
+the first 20 seconds of a VM.
 )",
                                    .examples = {"agentctl top --watch",
                                                 "agentctl top node1 --sort disk",

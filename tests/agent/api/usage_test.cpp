@@ -38,7 +38,7 @@ struct MeasuredHost : UsageSource, PeerSender {
     for (const InstanceName& name : names) all.vms[name] = counter(Figure::cpu, 0.5);
     return all;
   }
-  UsageReading read_disks(const InstanceName&) override {
+  UsageReading query_vm(const InstanceName&) override {
     return counter(Figure::disk_write, 100.0 * id.value);
   }
   bool send(HostId to, const PeerMessage& message) override {

@@ -14,6 +14,19 @@ TEST(GuestAgent, strings_are_escaped) {
   EXPECT_EQ(json_string("a\"b\\c\n\x01\x7f$é"), "\"a\\\"b\\\\c\\n\\u0001\\u007f$é\"");
 }
 
+TEST(GuestAgent, used_memory_excludes_the_cache_and_is_unknown_if_implausible) {
+  const auto used = [](const std::string& meminfo) {
+    return read_used_memory(R"({"return":{"buf-b64":")" + encode_base64(meminfo) + "\"}}");
+  };
+  EXPECT_EQ(used("MemTotal:  1000 kB\nMemFree:  100 kB\nMemAvailable:  800 kB\n"), 200 * 1024);
+  EXPECT_FALSE(used("MemTotal:  1000 kB\nMemFree:  100 kB\n"));
+  EXPECT_FALSE(used("MemTotal:  1000 kB\nMemAvailable:  2000 kB\n"));
+  EXPECT_FALSE(used("MemTotal:  1000 kB\nMemAvailable:  -1 kB\n"));
+  EXPECT_FALSE(read_used_memory("rubbish"));
+  EXPECT_EQ(read_file_handle(R"({"return":1000})"), 1000);
+  EXPECT_FALSE(read_file_handle(R"({"return":{}})"));
+}
+
 TEST(GuestAgent, responses_are_parsed) {
   EXPECT_EQ(read_exec(R"({"return":{"pid":2395}})"), 2395);
   EXPECT_FALSE(read_exec(R"({"error":{"class":"GenericError","desc":"no"}})"));

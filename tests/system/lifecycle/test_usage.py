@@ -14,7 +14,7 @@ from harness import samples, vms
 from harness.security import in_guest
 
 BUSY, IDLE = "used-node-1", "used-node-2"
-FIGURES = 6
+FIGURES = 7
 MIB = 1 << 20
 
 
@@ -77,6 +77,10 @@ def test_the_figures_show_what_a_guest_does(cluster):
     assert (len(view["hosts"]), len(view["instances"]), view["missing"]) == (3, 2, [])
     for one in view["hosts"] + view["instances"]:
         assert 16 * MIB < one["usage"]["memory_bytes"] <= one["memory_total_bytes"]
+    meminfo = dict(re.findall(r"(\w+): +(\d+)", in_guest(cluster, IDLE, "cat /proc/meminfo")))
+    wait_for_all_figures(cluster, IDLE)
+    assert row(cluster, IDLE)["usage"]["guest_memory_bytes"] == pytest.approx(
+        1024 * (int(meminfo["MemTotal"]) - int(meminfo["MemAvailable"])), abs=8 * MIB)
     written = re.search(rf'cierzo_vm_disk_written_bytes_total{{resource="used",vm="{BUSY}"}} (.+)',
                         get(host, "/metrics"))
     assert float(written[1]) > 12 * MIB

@@ -67,6 +67,16 @@ std::optional<ClaimedAddresses> list_guest_addresses(const DomainFound& domain) 
   return answer ? read_interface_addresses(answer.get()) : std::nullopt;
 }
 
+// The guest agent has no command for this figure. Reading a file starts no process in the guest.
+std::optional<double> read_guest_memory(const DomainFound& domain) {
+  const Text opened = ask(domain, file_open_request("/proc/meminfo"), status_seconds);
+  const auto handle = opened ? read_file_handle(opened.get()) : std::nullopt;
+  if (!handle) return std::nullopt;
+  const Text content = ask(domain, file_read_request(*handle), status_seconds);
+  (void)ask(domain, file_close_request(*handle), status_seconds);
+  return content ? read_used_memory(content.get()) : std::nullopt;
+}
+
 std::optional<bool> is_guest_frozen(const DomainFound& domain) {
   const Text answer = ask(domain, R"({"execute":"guest-fsfreeze-status"})", status_seconds);
   if (!answer) return std::nullopt;

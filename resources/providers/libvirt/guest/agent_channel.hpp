@@ -31,6 +31,9 @@ void request_power_off(const DomainFound& domain);
 // Returns none if the guest agent does not answer.
 [[nodiscard]] std::optional<ClaimedAddresses> list_guest_addresses(const DomainFound& domain);
 
+// Returns the bytes of memory that a Linux guest uses, or none if its agent does not say.
+[[nodiscard]] std::optional<double> read_guest_memory(const DomainFound& domain);
+
 // Returns whether the guest's file systems are frozen, or none if its agent does not say.
 [[nodiscard]] std::optional<bool> is_guest_frozen(const DomainFound& domain);
 [[nodiscard]] std::string frozen_guest_error(const InstanceName& name);

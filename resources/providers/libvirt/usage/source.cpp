@@ -1,12 +1,21 @@
 #include "resources/providers/libvirt/usage/source.hpp"
 
+#include <algorithm>
 #include <chrono>
 
+#include "resources/common/lookup.hpp"
+#include "resources/domain_xml/inspect.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/usage/kernel.hpp"
 
 namespace cierzo::libvirt {
 namespace {
+
+// The guest agent logs each file that it opens, so it is not asked for every sample.
+constexpr Duration guest_memory_every = std::chrono::minutes(1);
+// A slow or hostile guest is asked less often, so that it takes at most 1/20 of the sampler's time.
+constexpr int guest_memory_pause_factor = 20;
 
 Time time_of_reading() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
@@ -26,10 +35,12 @@ UsageReadings LibvirtUsage::read(const std::vector<InstanceName>& vms) {
     reading.at = all.host.at;
     reading.origin = process.started;
   }
+  const std::lock_guard lock(mutex_);
+  std::erase_if(guest_memory_, [&](const auto& entry) { return !all.vms.contains(entry.first); });
   return all;
 }
 
-UsageReading LibvirtUsage::read_disks(const InstanceName& vm) {
+UsageReading LibvirtUsage::query_vm(const InstanceName& vm) {
   UsageReading reading;
   (void)guarded([&] {
     const auto domain = hypervisor_.find_guest(vm);
@@ -43,8 +54,25 @@ UsageReading LibvirtUsage::read_disks(const InstanceName& vm) {
     reading = {time_of_reading(), process.started};
     reading.values[Figure::disk_read] = static_cast<double>(disks.rd_bytes);
     reading.values[Figure::disk_write] = static_cast<double>(disks.wr_bytes);
+    reading.values[Figure::guest_memory] = guest_memory(vm, *domain, process.started);
   });
   return reading;
+}
+
+std::optional<double> LibvirtUsage::guest_memory(const InstanceName& vm, const DomainFound& domain,
+                                                 std::uint64_t origin) {
+  const Time began = time_of_reading();
+  std::unique_lock lock(mutex_);
+  const GuestMemory last = value_or(guest_memory_, vm);
+  lock.unlock();
+  if (last.origin == origin && began < last.valid_until) return last.bytes;
+  const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
+  if (!xml || !guest_agent_connected(xml.get())) return std::nullopt;
+  const std::optional<double> bytes = read_guest_memory(domain);
+  const Duration slow_pause = (time_of_reading() - began) * guest_memory_pause_factor;
+  lock.lock();
+  guest_memory_[vm] = {origin, began + std::max(guest_memory_every, slow_pause), bytes};
+  return bytes;
 }
 
 }  // namespace cierzo::libvirt

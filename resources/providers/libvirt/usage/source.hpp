@@ -1,5 +1,7 @@
-// The UsageSource of a libvirt host. Only the disk counters of VMs come from libvirtd and QEMU.
+// The UsageSource of a libvirt host. Only query_vm() waits for libvirtd, QEMU or a guest.
 #pragma once
+#include <mutex>
+
 #include "resources/providers/libvirt/hypervisor.hpp"
 #include "resources/providers/usage.hpp"
 
@@ -10,10 +12,21 @@ class LibvirtUsage final : public UsageSource {
   explicit LibvirtUsage(Hypervisor& hypervisor) : hypervisor_(hypervisor) {}
 
   [[nodiscard]] UsageReadings read(const std::vector<InstanceName>& vms) override;
-  [[nodiscard]] UsageReading read_disks(const InstanceName& vm) override;
+  [[nodiscard]] UsageReading query_vm(const InstanceName& vm) override;
 
  private:
+  struct GuestMemory {
+    std::uint64_t origin = 0;  // That of the VM's process.
+    Time valid_until{};
+    std::optional<double> bytes{};
+  };
+  // Returns the last answer of the guest, and asks again when that has expired.
+  std::optional<double> guest_memory(const InstanceName& vm, const DomainFound& domain,
+                                     std::uint64_t origin);
+
   Hypervisor& hypervisor_;
+  std::mutex mutex_;
+  std::map<InstanceName, GuestMemory> guest_memory_;  // Guarded by mutex_.
 };
 
 }  // namespace cierzo::libvirt
