@@ -48,6 +48,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
       if (key == "new_disks") target.new_disks = text == "true";
       if (key == "keep_disks") target.keep_disks = text == "true";
       if (key == "allow_restart") target.allow_restart = text == "true";
+      if (key == "defer_restart") target.defer_restart = text == "true";
       if (key == "purge") target.purge = text == "true";
       continue;
     }
@@ -120,7 +121,9 @@ std::vector<QueryParameter> query_parameters(Query query) {
               {"keep_disks", "boolean", "Refuse to discard a disk of a stateful VM."},
               {"new_disks", "boolean", "Allow a new image to replace the disk of a stateful VM."},
               {"allow_restart", "boolean",
-               "Restart VMs with a declared maximum for a size that they cannot get live."}};
+               "Restart VMs with a declared maximum for a size that they cannot get live."},
+              {"defer_restart", "boolean",
+               "Restart no VM. A change that needs a restart waits for the next one."}};
   }
   return {};
 }

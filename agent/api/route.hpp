@@ -47,7 +47,7 @@ enum class Query {
   seconds,   // seconds=N
   events,    // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
   deletion,  // planned=REVISION, and purge=true or false
-  manifest,  // planned=REVISION, and new_disks, keep_disks and allow_restart, each true or false
+  manifest,  // planned=REVISION, and options such as new_disks, each true or false
 };
 
 struct QueryParameter {
@@ -131,6 +131,7 @@ struct Target {
   std::optional<std::uint64_t> seconds{};
   std::optional<std::string> planned{};  // As in Declarations::planned.
   bool new_disks = false, keep_disks = false, allow_restart = false, purge = false;
+  bool defer_restart = false;
 };
 
 // Returns the matching route, or the response that refuses the request: 404 for an unknown path,

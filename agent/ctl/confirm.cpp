@@ -137,7 +137,8 @@ int apply_declarations(Context& context, const ChangeOptions& options, Declarati
 }
 
 std::string consent_query(const ChangeOptions& options) {
-  return fmt::format("?new_disks={}&allow_restart={}", options.new_disks, options.allow_restart);
+  return fmt::format("?new_disks={}&allow_restart={}", options.new_disks, options.allow_restart) +
+         (options.defer_restart ? "&defer_restart=true" : "");
 }
 
 Stored store_planned(Context& context, const ChangeOptions& options, const api::PlanView& plan,

@@ -31,6 +31,7 @@ struct ChangeOptions : WaitOptions {
   bool new_disks = false;      // The caller passes this on as ApplyRequest's `new_disks`.
   bool allow_restart = false;  // The same.
   RehearsalOptions rehearsal{};
+  bool defer_restart = false;  // Only for consent_query().
 };
 
 [[nodiscard]] Option new_disks_option(bool& new_disks);

@@ -232,6 +232,7 @@ void describe(Table<Resource>& table) {
   table.add("default_disk", &Resource::default_disk);
   table.add("default_scsi", &Resource::default_scsi);
   table.add("in_cloud", &Resource::in_cloud, long_list);
+  table.add("deferred", &Resource::deferred, long_list);
   table.add("backup", &Resource::backup);
   table.add("temporary", &Resource::temporary);
   table.add("imported_from", &Resource::imported_from);

@@ -38,6 +38,8 @@ struct Declarations {
   bool unconfirmed = false;  // The request is refused if it gives up data.
   // The resources return with their retained disks, and need no new space. No client can set this.
   bool undeletes = false;
+  // The changed VMs keep running until their next restart. Only a request for one manifest has it.
+  bool defer_restart = false;
 };
 
 [[nodiscard]] api::ApplyRequest to_request(const Declarations& declarations);

@@ -93,12 +93,12 @@ bool is_balancer_of(const DesiredResource& desired, const RoleType& reader,
 // Returns the instances whose VMs the change restarts.
 std::set<InstanceName> find_restarted(const DesiredResource& before, const DesiredResource& after) {
   std::set<InstanceName> names;
-  if (after.resource->update == Update::manual) return names;
   std::map<InstanceName, const VmSpec*> specs;
   for (const Instance& instance : before.instances) specs[instance.name] = &instance.spec;
   for (const Instance& instance : after.instances) {
     const VmSpec* was = value_or(specs, instance.name);
-    if (was && needs_restart(*was, instance.spec)) names.insert(instance.name);
+    if (was && needs_restart(*was, instance.spec) && !after.resource->defers_restart(instance.name))
+      names.insert(instance.name);
   }
   return names;
 }

@@ -278,7 +278,14 @@ struct Resource : VmSettings {
   // than Slot::since, but still its own. Only the leader writes them.
   std::set<std::string> inherited_disks{};
   Rollout rollout{};  // Only the leader writes the rollout.
+  // The instances whose last change of hardware waits for their next restart, on request. Only the
+  // leader writes them. An entry has no effect once the VM is current.
+  std::set<InstanceName> deferred{};
 
+  // True when no rolling update restarts the instance's VM while that is outdated.
+  [[nodiscard]] bool defers_restart(const InstanceName& instance) const {
+    return update == Update::manual || deferred.contains(instance);
+  }
   // Returns an empty RoleSpec for a role that is not declared.
   [[nodiscard]] const RoleSpec& role(const RoleName& role_name) const;
   // True if the member or predicate of RoleSpec holds for any role: any_role(&RoleSpec::count).

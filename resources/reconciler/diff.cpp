@@ -1,6 +1,7 @@
 #include "resources/reconciler/diff.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <set>
@@ -17,6 +18,7 @@
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
@@ -393,6 +395,28 @@ bool changes_network(const ClusterState& cluster, const Instance& before, const 
          });
 }
 
+// Adds that these VMs need a restart, and when they get it.
+void add_restart_effects(const Resource& before, const Resource& after, const ClusterState& cluster,
+                         Difference& to, const std::string& effect,
+                         const std::vector<std::string>& names) {
+  const bool stops = after.ensure == Ensure::stopped;
+  std::map<std::string, std::vector<std::string>> by_time;
+  for (const std::string& name : names) {
+    const bool waits = !stops && after.defers_restart(InstanceName{name});
+    const char* time = stops    ? "at their next start"
+                       : !waits ? "one at a time"
+                       : after.update == Update::manual
+                           ? "at their next stop and start (update: manual)"
+                           : "only when you run agentctl restart or they have to move";
+    by_time[time].push_back(name);
+    to.is_disruptive = to.is_disruptive || !waits;
+    if (!stops && before.ensure == Ensure::running && !cluster.stopped.contains(InstanceName{name}))
+      (waits ? to.deferred : to.restarts).push_back(name);
+  }
+  for (const auto& [time, group] : by_time)
+    to.effects.push_back(effect + ", " + time + ": " + listed(group));
+}
+
 // Adds the effects on the existing VMs.
 void add_effects(const DesiredResource& before, const DesiredResource& after,
                  const ClusterState& cluster, Difference& to) {
@@ -423,24 +447,24 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
     return old.image != now.image &&
            (!running.contains(now.name) || std::ranges::any_of(cluster.observed, has_other_image));
   };
-  std::vector<std::string> resized, unprotected, on_standby;
+  std::vector<std::string> resized, changed, unprotected, on_standby;
   const auto classify = [&](const Instance& old, const Instance& now) {
     const VmSpec& spec = *value_or(running, old.name, &old.spec);
     const bool is_down = stops || cluster.stopped.contains(old.name);
     const bool restarts =
         is_down || needs_restart(spec, now.spec) || changes_network(cluster, old, now);
-    const bool runs_on = !restarts || (!is_down && after.resource->update == Update::manual);
+    const bool runs_on = !restarts || (!is_down && after.resource->defers_restart(now.name));
     const bool uses_standby = now.standby && standby_storage_obstacle(now).empty() && !is_down &&
                               !runs_on && has_same_volumes(spec, now.spec) &&
                               (now.stateful || now.volumes.empty());
     if (restarts && (stops || !is_down))
       (uses_standby ? on_standby : restarted).push_back(old.name.value);
-    if (runs_on && spec_after_live_resize(spec, now.spec) != spec)
-      resized.push_back(old.name.value);
-    if (runs_on && storage_traits(old.disk).replicated &&
-        spec_after_live_resize(spec, now.spec).disk_sizes != spec.disk_sizes) {
+    if (!runs_on) return;
+    const VmSpec live = spec_after_live_resize(spec, now.spec);
+    if (live != spec)
+      (live.settings == spec.settings ? resized : changed).push_back(old.name.value);
+    if (storage_traits(old.disk).replicated && live.disk_sizes != spec.disk_sizes)
       unprotected.push_back(old.name.value);
-    }
   };
   for (const Instance& old : before.instances) {
     const auto now = wanted.find(old.name);
@@ -472,31 +496,30 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
       without_keys.push_back(old.name.value);
     }
   }
-  const bool manual = after.resource->update == Update::manual;
-  const std::string how = stops    ? "at their next start"
-                          : manual ? "at their next stop and start (update: manual)"
-                                   : "one at a time";
   const auto add = [&](const std::string& effect, const std::vector<std::string>& names) {
     if (!names.empty()) to.effects.push_back(effect + ": " + listed(names));
   };
   to.is_disruptive = enables_rolling_update(before, after);
-  for (const auto* names :
-       {&gone, &terminated, &restarted, &on_new_disk, &on_new_root, &on_standby})
+  for (const auto* names : {&gone, &terminated, &on_new_disk, &on_new_root})
     to.is_disruptive = to.is_disruptive || !names->empty();
   add(shared ? "VMs to remove" : "VMs to remove, with their disks retained", gone);
   add("Cloud instances to terminate, which deletes their disks", terminated);
   add("VMs to resize without a restart", resized);
+  add("VMs to change without a restart", changed);
   add("VMs that cannot fail over for the seconds in which their replicated disks grow",
       unprotected);
-  add("VMs to restart on their current disks, " + how, restarted);
-  add("VMs to restart on new disks (the old disks are retained), " + how, on_new_disk);
-  add("VMs to restart with their volumes on new root disks (files outside the volumes stay on "
-      "the old root disks, which are retained), " +
-          how,
+  const auto add_restarts =
+      std::bind_front(add_restart_effects, std::cref(*before.resource), std::cref(*after.resource),
+                      std::cref(cluster), std::ref(to));
+  add_restarts("VMs to restart on their current disks", restarted);
+  add_restarts("VMs to restart on new disks (the old disks are retained)", on_new_disk);
+  add_restarts(
+      "VMs to restart with their volumes on new root disks (files outside the volumes stay on "
+      "the old root disks, which are retained)",
       on_new_root);
-  add("VMs to replace by their standbys if possible, on new root disks (the old ones are "
-      "retained), " +
-          how,
+  add_restarts(
+      "VMs to replace by their standbys if possible, on new root disks (the old ones are "
+      "retained)",
       on_standby);
   add("VMs that are down while their disks are copied to another storage class", moved);
   add("VMs that cannot fail over until their replicas are in that class too", resynced);
@@ -586,6 +609,31 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);
   if (made.effects.size() > effects_on_hosts) made.is_disruptive = true;
   return made;
+}
+
+std::set<InstanceName> find_deferred_restarts(const DesiredResource& before,
+                                              const DesiredResource& after,
+                                              const ClusterState& cluster, bool defer) {
+  std::set<InstanceName> deferred;
+  if (before.resource->ensure == Ensure::absent || (!defer && before.resource->deferred.empty()))
+    return deferred;
+  ByName old;
+  for (const Instance* was : before.instances_and_surplus()) old.emplace(was->name, was);
+  const StateIndex index(cluster);
+  for (const Instance* now : after.instances_and_surplus()) {
+    const Instance* was = value_or(old, now->name);
+    if (!was || find_launch(cluster, now->name)) continue;
+    bool waits = before.resource->deferred.contains(now->name);
+    const bool moves = changes_network(cluster, *was, *now);
+    if (moves || was->spec != now->spec) {
+      // A VM that is not reported may still be outdated.
+      const Observed* vm = index.copies(*was).current_vm();
+      const bool is_current = vm && outdated_settings(cluster, before, *was, *vm).empty();
+      waits = defer || (waits && !is_current && !moves && !needs_restart(was->spec, now->spec));
+    }
+    if (waits) deferred.insert(now->name);
+  }
+  return deferred;
 }
 
 std::vector<std::string> instances_losing_disks(const DesiredResource& before,

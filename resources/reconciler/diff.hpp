@@ -1,6 +1,7 @@
 // Describes a change of a resource, for plan, apply, history and rollback. Pure.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,12 +14,21 @@ struct Difference {
   std::vector<std::string> details;
   std::vector<std::string> effects;  // The effects on VMs: "VMs to remove: web-server-3".
   bool is_disruptive = false;        // VMs are restarted or removed, or billed ones are launched.
+  // The running VMs that need a restart: those that get it now, and those that wait for the next.
+  std::vector<std::string> restarts{}, deferred{};
 };
 
 // `before` is null for a new resource. `cluster` tells which instances run in a cloud, and matters
 // only for the effects.
 [[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after,
                                     const ClusterState& cluster = {});
+
+// Returns Resource::deferred for `after`. With `defer`, the changed instances are added. Without
+// it, an instance stays deferred until a change needs a restart of its own.
+[[nodiscard]] std::set<InstanceName> find_deferred_restarts(const DesiredResource& before,
+                                                            const DesiredResource& after,
+                                                            const ClusterState& cluster,
+                                                            bool defer);
 
 // The instances that the change would start on a new disk although their disk has data: they are
 // stateful or on a shared disk, and get another image or another kind of disk. Another image is

@@ -81,7 +81,7 @@ std::string outdated_settings(const ClusterState& cluster, const DesiredResource
 
 std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,
                            const Instance& instance, const Observed& vm) {
-  if (desired.resource->update == Update::manual) return {};
+  if (desired.resource->defers_restart(instance.name)) return {};
   // A recovered catalog may be older than the VMs, so the resource must be applied first.
   // (rule 22: bootstrap and recovery)
   if (cluster.may_be_newer_than_catalog(desired.resource->name)) return {};

@@ -55,6 +55,7 @@ Answer Auditor::record(const Call& call) {
   std::string action = request.method + " " + request.target.substr(0, request.target.find('?'));
   if (call.target.new_disks) action += " new_disks=true";
   if (call.target.allow_restart) action += " allow_restart=true";
+  if (call.target.defer_restart) action += " defer_restart=true";
   // Strangers and students do not get to write into the log.
   if (call.parsed.message && role >= Role::operating)
     action += select_fields(*call.parsed.message, audited_fields);

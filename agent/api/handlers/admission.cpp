@@ -419,10 +419,13 @@ void template_warnings(const DesiredResource& desired, const std::vector<HostVie
 
 // Expands the resource with the rollout of its change. `before` is the stored resource, or null.
 DesiredResource expand_with_rollout(Resource resource, const std::shared_ptr<const Type>& type,
-                                    const DesiredResource* before, const Desired& stored) {
+                                    const DesiredResource* before, const Desired& stored,
+                                    const ClusterState& cluster, bool defer_restart) {
   DesiredResource after = make_desired(std::make_shared<const Resource>(resource), type,
                                        before ? before->outputs : std::map<RoleKey, Outputs>{});
   if (!before) return after;
+  resource.deferred = find_deferred_restarts(*before, after, cluster, defer_restart);
+  after.resource = std::make_shared<const Resource>(resource);
   StoredTypes types{{before->resource->type_digest, before->type}};
   for (const PreviousSettings& settings : before->resource->rollout.previous)
     types.emplace(settings.type_digest, stored.type(settings.type_digest));
@@ -446,6 +449,8 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   const Difference changed = difference(before, after, cluster);
   api::append(*row.mutable_details(), changed.details);
   api::append(*row.mutable_effects(), changed.effects);
+  api::append(*row.mutable_restarts(), changed.restarts);
+  api::append(*row.mutable_deferred(), changed.deferred);
   if (changed.is_disruptive) row.set_disruptive(true);
   return row;
 }
@@ -666,7 +671,8 @@ Declared declared(const Declarations& request, const Desired& desired,
       }
     }
     const std::vector<RoleDisk> disks = choose_disks(merged, *type, was, cluster);
-    made.resources.push_back(expand_with_rollout(merged, type, was, desired));
+    made.resources.push_back(
+        expand_with_rollout(merged, type, was, desired, cluster, request.defer_restart));
     made.changes.push_back(change_of(was, made.resources.back(), cluster));
     report_disks(disks, was, resource, request, cluster, made);
     check_planned(request, made.changes.back(), stored, made.errors);

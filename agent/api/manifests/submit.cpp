@@ -104,6 +104,7 @@ void submit_manifest(Call call, bool dry_run, const std::optional<GeneratedManif
     const Target& target = call.target;
     declarations.new_disks = target.new_disks;
     declarations.allow_restart = target.allow_restart;
+    declarations.defer_restart = target.defer_restart;
     if (target.planned)
       declarations.planned[declarations.resources.front().name.value] = *target.planned;
     source.keep_disks = target.keep_disks;

@@ -46,6 +46,8 @@ api::SettingsRequest parse_assignments(const std::vector<std::string>& words,
 }
 
 int run_set_settings(Context& context, const SettingOptions& options) {
+  if (options.allow_restart && options.defer_restart)
+    throw Refusal{exit_usage, "--allow-restart and --defer-restart exclude each other"};
   const Named named = resolve_name(get_leader_status(context), options.name);
   const auto request = parse_assignments(options.assignments, role_prefix_of(context, named));
   const auto plan = api_post<api::PlanView>(
@@ -66,6 +68,8 @@ std::vector<Option> declare_set_settings(SettingOptions& options) {
           yes_option(options.yes),
           new_disks_option(options.new_disks),
           allow_restart_option(options.allow_restart),
+          Option("--defer-restart", &options.defer_restart,
+                 "Restart no VM; what needs a restart waits for the next one"),
           no_wait_option(options),
           timeout_option(options)};
 }
@@ -80,8 +84,13 @@ refuses if the resource has changed in the meantime.
 A key is a path in the manifest that `agentctl get` prints. It needs no role if
 the resource has only one. Lists count from 0, and the next number adds an
 element. An empty value removes the key. A value in [] or {} is YAML.
+
+A CD, `link` and the I/O limits change while the VM runs. Most other hardware
+needs a restart. With --defer-restart, `agentctl status` shows such a change
+until the VM is next started, for example by `agentctl restart`.
 )",
      .examples = {"agentctl set wiki vm_mem=4G vm_ncpu=2",
+                  "agentctl set wiki vm_mem=8G --defer-restart",
                   "agentctl set wiki volumes.data.size=50G volumes.data.mount=/srv",
                   "agentctl set wiki backup.to=nas backup.at=02:00",
                   "agentctl set win cdrom=", "agentctl set myweb database.vm_mem=8G"}},

@@ -90,7 +90,6 @@ std::vector<std::string> find_resize_errors(const std::vector<DesiredResource>& 
   for (const DesiredResource& after : changed) {
     const DesiredResource* before = cluster.find_desired(after.resource->name);
     if (!before) continue;
-    const bool may_restart = allow_restart || after.resource->update == Update::manual;
     std::set<RoleName> reported;
     for (const Instance& now : after.instances) {
       if (now.memory_max_kib == 0 && now.vcpus_max == 0) continue;
@@ -100,7 +99,8 @@ std::vector<std::string> find_resize_errors(const std::vector<DesiredResource>& 
       const Observed* vm = copies.current_vm();
       if (copies.launch || (!vm && copies.unknown.empty())) continue;
       SizeError error;
-      if (!may_restart) error = find_needless_restart(*was, now, vm ? vm->spec : was->spec);
+      if (!allow_restart && !after.resource->defers_restart(now.name))
+        error = find_needless_restart(*was, now, vm ? vm->spec : was->spec);
       if (error.text.empty() && vm) error = take_added_capacity(*was, now, *vm, ledger);
       if (error.text.empty() || !reported.insert(now.roles.front()).second) continue;
       errors.push_back(

@@ -265,7 +265,7 @@ DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const R
   entry.replica = entry.in_sync.empty() ? entry.target : entry.in_sync.front();
   if (s.vm && !wants_replica(s)) {
     entry.reason = "replication begins when the VM is restarted";
-    entry.blocked = s.desired.resource->update == Update::manual;
+    entry.blocked = s.desired.resource->defers_restart(s.name);
   } else if (!s.vm && entry.reason.empty() && entry.state == ReplicationState::degraded) {
     entry.reason = "a replica is made only while the VM runs";
   }

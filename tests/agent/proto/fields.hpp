@@ -62,13 +62,13 @@ auto all(T& x) {
                     x.seat, x.isolation, x.since,
                     x.interfaces, x.grants, x.pinned_machine_version, x.common_cpu);
   } else if constexpr (std::is_same_v<Plain, Resource>) {
-    static_assert(n == 30);
+    static_assert(n == 31);
     return std::tie(base_of<VmSettings>(x), x.name, x.type, x.type_digest, x.ensure, x.leaving,
                     x.roles, x.first_mac, x.update, x.priority, x.revision, x.attributes, x.secrets,
                     x.default_disk, x.in_cloud, x.backup, x.temporary, x.imported_from,
                     x.removed, x.renamed_from, x.former_names, x.default_scsi, x.recover_within,
                     x.leases, x.grants, x.pinned_machine_version, x.purge, x.is_protected,
-                    x.inherited_disks, x.rollout);
+                    x.inherited_disks, x.rollout, x.deferred);
   } else if constexpr (std::is_same_v<Plain, Report>) {
     static_assert(n == 24);
     return std::tie(base_of<HostInventory>(x), x.host, x.boot, x.state_id, x.process, x.number,
