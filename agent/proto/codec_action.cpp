@@ -31,6 +31,7 @@ void describe(Table<VmSpec>& table) {
   table.add("memory_max_kib", &VmSpec::memory_max_kib);
   table.add("vcpus_max", &VmSpec::vcpus_max);
   table.add("disk_sizes", &VmSpec::disk_sizes);
+  table.add("cdrom_drives", &VmSpec::cdrom_drives, not_negative);
 }
 
 void describe(Table<Requirement>& table) {
@@ -202,6 +203,7 @@ void describe(Table<ResizeVm>& table) {
   table.add("disk_sizes", &ResizeVm::disk_sizes);
   table.add("added_memory_kib", &ResizeVm::added_memory_kib);
   table.add("added_vcpus", &ResizeVm::added_vcpus, not_negative);
+  table.add("settings", &ResizeVm::settings);
 }
 
 void describe(Table<PauseVm>& table) { table.add("incarnation", &PauseVm::incarnation, required); }

@@ -91,7 +91,7 @@ std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& ty
 
 // Digest of the network settings of the guest.
 std::string network_digest(const Instance& instance, const std::string& hosts_digest) {
-  switch (instance.network) {
+  switch (instance.link_down ? NetworkBy::image : instance.network) {
     case NetworkBy::agent:
       return sha256_of({instance.address, instance.name.value, hosts_digest});
     case NetworkBy::cloud_init:

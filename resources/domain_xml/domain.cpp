@@ -11,6 +11,7 @@
 #include "resources/domain_xml/devices/disk_caches.hpp"
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
+#include "resources/domain_xml/devices/live_changes.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/devices/platform.hpp"
 #include "resources/domain_xml/devices/tuning.hpp"
@@ -271,7 +272,9 @@ void set_seed(xml_node devices, const std::string& path) {
 
 // The root disk stays first in the boot order. The firmware skips it while it is blank, so an
 // installer boots once, and the installed system from then on.
-void add_cdroms(xml_node domain, const std::vector<std::string>& paths) {
+void add_cdroms(xml_node domain, const DomainInput& input) {
+  std::vector<std::string> paths = input.cdroms;
+  while (std::ssize(paths) < input.instance.spec.cdrom_drives) paths.emplace_back();
   if (paths.empty()) return;
   const xml_node devices = domain.child("devices"), root = find_boot_disk_element(devices);
   remove_all(domain.child("os"), "boot");  // libvirt refuses it beside the order of a device.
@@ -281,13 +284,15 @@ void add_cdroms(xml_node domain, const std::vector<std::string>& paths) {
   if (!root.child("boot")) add_child(root, "boot", {{"order", std::to_string(++last)}});
   const bool is_q35 =
       value_of(domain.child("os").child("type"), "machine").find("q35") != std::string::npos;
-  for (const std::string& path : paths) {
+  for (std::size_t drive = 0; drive < paths.size(); ++drive) {
+    const std::string& path = paths[drive];
     const std::string bus = is_q35 || free_target(devices, "ide").empty() ? "sata" : "ide";
     xml_node disk =
         add_disk(devices, "cdrom", "raw", path, next_target(devices, bus, "cdrom"), bus);
     if (path.empty()) disk.remove_child("source");
     disk.append_child("readonly");
     add_child(disk, "boot", {{"order", std::to_string(++last)}});
+    add_child(disk, "alias", {{"name", cdrom_alias(drive)}});
   }
 }
 
@@ -449,6 +454,8 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
     set_attribute(node, "memory_max_kib", std::to_string(metadata.spec.memory_max_kib));
   if (metadata.spec.vcpus_max > 0)
     set_attribute(node, "vcpus_max", std::to_string(metadata.spec.vcpus_max));
+  if (metadata.spec.cdrom_drives > 0)
+    set_attribute(node, "cdrom_drives", std::to_string(metadata.spec.cdrom_drives));
   if (metadata.resizes > 0) set_attribute(node, "resizes", std::to_string(metadata.resizes));
   if (!metadata.last_reset.empty()) set_attribute(node, "last_reset", metadata.last_reset);
   if (metadata.disk_bytes > 0)
@@ -527,7 +534,7 @@ std::string domain_xml(const DomainInput& input) {
   if (storage_traits(input.instance.disk).replicated) prepare_for_replica(devices, input);
   enable_discard(domain, input);
   if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
-  add_cdroms(domain, input.cdroms);
+  add_cdroms(domain, input);
   if (input.instance.scsi_disks != ScsiDisks::none) add_scsi_controllers(devices);
   complete_vmware_disks(devices);
   set_display(devices, input.instance.display);
@@ -620,6 +627,7 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
   metadata.spec.vcpus_max = node.attribute("vcpus_max").as_int();
   if (metadata.disk_bytes > 0) metadata.spec.disk_sizes[""] = metadata.disk_bytes;
   for (const auto& [name, volume] : metadata.volumes) metadata.spec.disk_sizes[name] = volume.bytes;
+  metadata.spec.cdrom_drives = node.attribute("cdrom_drives").as_int();
   metadata.resizes = node.attribute("resizes").as_int();
   metadata.last_reset = node.attribute("last_reset").value();
   if (metadata.instance.value.empty()) return std::nullopt;

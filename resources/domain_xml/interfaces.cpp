@@ -7,6 +7,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/domain_xml/devices/live_changes.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/model/network/network.hpp"
 
@@ -129,6 +130,9 @@ void set_interfaces(xml_node devices, const DomainInput& input, const std::strin
   int position = 0;
   for (const xml_node interface : devices.children("interface")) {
     ++position;
+    if (has_value(interface.child("link"), "state", "down"))
+      set_attribute(child(interface, "alias"), "name",
+                    unplugged_alias_prefix + std::to_string(position));
     if (input.instance.link_down) set_attribute(child(interface, "link"), "state", "down");
     if (std::ranges::count(nodes, interface) == 0 &&
         !has_value(interface.child("mac"), "type", "static")) {

@@ -93,6 +93,8 @@ struct ActionWording {
     return {"reset", "resetting the VM", "reset " + vm_on_host};
   }
   ActionTexts operator()(const ResizeVm& resize) const {
+    if (!resize.settings.empty())
+      return {"change", "changing the devices of the VM", "change " + vm_on_host};
     const std::string what = resize.disk_sizes.empty() ? "" : "the disks of ";
     return {"resize", "resizing " + what + "the VM", "resize " + what + vm_on_host};
   }
@@ -175,6 +177,7 @@ std::string key_detail(const ActionSpec& work) {
   if (const auto* resize = std::get_if<ResizeVm>(&work)) {
     std::string sizes = std::to_string(resize->memory_kib) + " " + std::to_string(resize->vcpus);
     for (const auto& [volume, bytes] : resize->disk_sizes) sizes += " " + std::to_string(bytes);
+    for (const auto& [key, value] : resize->settings) sizes += " " + key + "=" + value;
     return sizes;
   }
   if (const auto* restore = std::get_if<RestoreDisk>(&work)) return restore->id;

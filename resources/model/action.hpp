@@ -81,8 +81,9 @@ struct ResetVm {
   std::string request{};
 };
 
-// Gives a running VM more memory, vCPUs or disk space. Nothing ever shrinks, so it is idempotent. A
-// disk does not grow while a backup reads it or a replica is attached to it.
+// Gives a running VM more memory, vCPUs or disk space, or changes its CDs, links or I/O limits. It
+// is idempotent. Nothing ever shrinks, and a disk does not grow while a backup reads it or a
+// replica is attached to it.
 struct ResizeVm {
   static constexpr bool loads_host = true;
   Incarnation incarnation;
@@ -92,6 +93,7 @@ struct ResizeVm {
   std::map<std::string, std::uint64_t> disk_sizes{};
   std::uint64_t added_memory_kib = 0;  // These two are what it takes of the host's capacity.
   int added_vcpus = 0;
+  std::map<std::string, std::string> settings{};  // As from changed_live_settings().
 };
 
 // Resumes a paused VM under a new incarnation. A new host lease resumes nothing.

@@ -52,6 +52,7 @@ struct BuiltInAttribute {
   // If set, this is the attribute's name in the VmSpec. A change restarts the VM, unless
   // spec_after_live_resize() covers it.
   std::string_view restart_key{};
+  bool is_live = false;  // It has a restart key, but a running VM can usually get a new value.
   // A token that is limited to its resources may change it. Leave this false if the attribute acts
   // with the cluster's credentials, or restrains the resource for the sake of others.
   bool token_may_set = false;

@@ -17,8 +17,12 @@ namespace cierzo {
 namespace {
 
 std::string spec_value(const BuiltInAttribute& attribute, const VmSettings& vm) {
-  const std::string text = attribute.vm.print(vm);
+  std::string text = attribute.vm.print(vm);
   if (text.empty()) return std::string(attribute.if_empty);
+  if (attribute.is_live) {
+    std::ranges::replace(text, '\n', ' ');
+    return text;
+  }
   const bool hashed = attribute.secret || attribute.shown_as != ShownAs::value;
   return hashed ? sha256(text).substr(0, 16) : text;
 }
@@ -38,6 +42,15 @@ const auto& spec_attributes() {
   return table;
 }
 
+bool can_change_live(const std::string& key, const VmSpec& running, const VmSpec& wanted) {
+  // With `channel: ssh`, the link decides whether the VM is started with a channel.
+  if (key == "link") return running.access == wanted.access;
+  if (key != "cdrom") return true;
+  VmSettings settings;
+  copy_live_settings(wanted, settings);
+  return std::ssize(settings.cdroms) <= running.cdrom_drives;
+}
+
 }  // namespace
 
 VmSpec spec_of(const Instance& instance) {
@@ -48,6 +61,10 @@ VmSpec spec_of(const Instance& instance) {
   }
   spec.memory_max_kib = instance.memory_max_kib;
   spec.vcpus_max = instance.vcpus_max;
+  // No drive can be added to a running VM, so the built-in template always has one. A template of
+  // the user may be for a machine that cannot have one.
+  spec.cdrom_drives =
+      std::max(static_cast<int>(instance.cdroms.size()), instance.domain_template.empty() ? 1 : 0);
   if (instance.disk_bytes != 0) spec.disk_sizes[""] = instance.disk_bytes;
   std::string mounts;
   for (const auto& [name, volume] : instance.volumes) {
@@ -78,8 +95,35 @@ std::uint64_t memory_step_kib(const VmSpec& running) {
   return running.memory_kib < 60 * gib ? 128 * mib : 2 * gib;
 }
 
+std::map<std::string, std::string> changed_live_settings(const VmSpec& from, const VmSpec& to) {
+  std::map<std::string, std::string> changed;
+  for (const auto& [attribute, omitted] : spec_attributes()) {
+    if (!attribute->is_live) continue;
+    const std::string key(attribute->restart_key), value = value_or(to.settings, key);
+    if (value != value_or(from.settings, key)) changed[key] = value;
+  }
+  return changed;
+}
+
+void copy_live_settings(const VmSpec& from, VmSettings& to) {
+  for (const auto& [attribute, omitted] : spec_attributes()) {
+    if (!attribute->is_live) continue;
+    std::string text = value_or(from.settings, std::string(attribute->restart_key));
+    if (attribute->shown_as == ShownAs::list) std::ranges::replace(text, ' ', '\n');
+    if (text.empty() || attribute->vm.parse(to, text)) attribute->vm.copy({}, to);
+  }
+}
+
+void set_setting(VmSpec& spec, const std::string& key, const std::string& value) {
+  spec.settings[key] = value;
+  if (value.empty()) spec.settings.erase(key);
+}
+
 VmSpec spec_after_live_resize(VmSpec running, const VmSpec& wanted) {
   if (!running.is_known()) return running;
+  for (const auto& [key, value] : changed_live_settings(running, wanted)) {
+    if (can_change_live(key, running, wanted)) set_setting(running, key, value);
+  }
   if (wanted.memory_kib > running.memory_kib && wanted.memory_kib <= running.memory_max_kib &&
       (wanted.memory_kib - running.memory_kib) % memory_step_kib(running) == 0) {
     running.memory_kib = wanted.memory_kib;
@@ -108,6 +152,7 @@ Instance with_sizes_of(Instance instance, const VmSpec& running) {
   instance.vcpus = running.vcpus;
   instance.disk_bytes = value_or(running.disk_sizes, "");
   for (auto& [name, volume] : instance.volumes) volume.bytes = value_or(running.disk_sizes, name);
+  copy_live_settings(running, instance);
   instance.spec = running;
   return instance;
 }

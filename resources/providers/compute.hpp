@@ -127,7 +127,8 @@ inline void note_resize(VmMetadata& metadata, const ResizeVm& sizes) {
     metadata.spec.disk_sizes[volume] = bytes;
     if (bytes == 0) metadata.spec.disk_sizes.erase(volume);
   }
-  ++metadata.resizes;
+  for (const auto& [key, value] : sizes.settings) set_setting(metadata.spec, key, value);
+  if (sizes.settings.empty()) ++metadata.resizes;  // The guest needs no setup for the others.
 }
 
 class ComputeDriver {
@@ -188,7 +189,8 @@ class ComputeDriver {
                                             const Incarnation& incarnation, bool booted) = 0;
   // Stores VmMetadata::last_reset. Succeeds when the VM is gone.
   [[nodiscard]] virtual Outcome note_reset(const InstanceName& name, const ResetVm& reset) = 0;
-  // Grows a running VM. After a failure, the VM's metadata shows the changes that have been made.
+  // Grows a running VM, or changes its devices. After a failure, the VM's metadata shows the
+  // changes that have been made.
   [[nodiscard]] virtual Outcome resize(const InstanceName& name, const ResizeVm& sizes) = 0;
   // Returns none if the VM is gone or the hypervisor cannot tell now. It may run beside other calls
   // for the instance.

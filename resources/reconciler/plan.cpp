@@ -192,7 +192,7 @@ constexpr Step step_table[] = {
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running, stateless<return_from_cloud>},
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
-    {When::running_on_host, stateless<grow_vm>},
+    {When::running_on_host, [](Steps& x, auto& s) { return grow_vm(x.ctx, x.images, s); }},
     // A replica is made while the guest boots.
     {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
     // The guest is provisioned and kept healthy.
@@ -223,7 +223,7 @@ constexpr Step step_table[] = {
     {When::running_on_host, stateless<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
     {When::running_on_host, stateless<report_evacuation>},
-    {When::running_on_host, stateless<report_growth>},
+    {When::running_on_host, [](Steps& x, auto& s) { return report_growth(x.ctx, x.images, s); }},
     {When::running, [](Steps& x, auto& s) { return x.rollout.report_pending(s); }},
     {When::running, [](Steps& x, auto& s) { return x.update.report_pending_restart(s); }},
     {When::running, stateless<report_pending_join>},

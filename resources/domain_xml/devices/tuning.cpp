@@ -14,13 +14,6 @@ constexpr int network_queues_max = 8;  // Each takes a thread of the host's kern
 // (pitfall L34: I/O thread abort)
 constexpr unsigned long io_threads_since = 10'000'000;
 
-// Another process serves a vhost-user disk.
-bool is_tunable_disk(xml_node device) {
-  return std::string_view(device.name()) == "disk" && !device.child("readonly") &&
-         std::string_view(device.attribute("device").as_string("disk")) == "disk" &&
-         !has_value(device, "type", "vhostuser");
-}
-
 bool can_use_io_thread(xml_node device) {
   if (has_value(device.child("driver"), "ioeventfd", "off")) return false;
   if (device.child("address") && !has_value(device.child("address"), "type", "pci")) return false;
@@ -44,10 +37,26 @@ void limit_disk(xml_node disk, const IoLimits& limits) {
   const xml_node tune = disk.append_child("iotune");
   set_text(tune, "total_bytes_sec", std::to_string(limits.disk_bandwidth));
   set_text(tune, "total_iops_sec", std::to_string(limits.disk_iops));
-  set_text(tune, "group_name", "cierzo");
+  set_text(tune, "group_name", disk_limit_group);
 }
 
 }  // namespace
+
+// Another process serves a vhost-user disk.
+bool is_tunable_disk(xml_node device) {
+  return std::string_view(device.name()) == "disk" && !device.child("readonly") &&
+         std::string_view(device.attribute("device").as_string("disk")) == "disk" &&
+         !has_value(device, "type", "vhostuser");
+}
+
+void limit_interface(xml_node interface, std::uint64_t bytes_per_second) {
+  remove_all(interface, "bandwidth");
+  if (bytes_per_second == 0) return;
+  const xml_node bandwidth = interface.append_child("bandwidth");
+  // libvirt passes the number to tc(8), whose kilobyte has 1,000 bytes.
+  const std::string rate = std::to_string(bytes_per_second / 1000);
+  for (const char* way : {"inbound", "outbound"}) add_child(bandwidth, way, {{"average", rate}});
+}
 
 // The machine type decides, so that the guest sees the same on each host. The desktop editions of
 // Windows use at most two sockets.
@@ -96,12 +105,7 @@ void tune_interfaces(xml_node devices, const VmSettings& vm) {
         !interface.child("driver").attribute("queues")) {
       set_attribute(child(interface, "driver"), "queues", std::to_string(queues));
     }
-    if (vm.limits.network_bandwidth == 0) continue;
-    remove_all(interface, "bandwidth");
-    const xml_node bandwidth = interface.append_child("bandwidth");
-    // libvirt passes the number to tc(8), whose kilobyte has 1,000 bytes.
-    const std::string rate = std::to_string(vm.limits.network_bandwidth / 1000);
-    for (const char* way : {"inbound", "outbound"}) add_child(bandwidth, way, {{"average", rate}});
+    if (vm.limits.network_bandwidth != 0) limit_interface(interface, vm.limits.network_bandwidth);
   }
 }
 

@@ -6,6 +6,14 @@
 
 namespace cierzo {
 
+inline constexpr const char* disk_limit_group = "cierzo";  // QEMU's throttle group of a VM's disks.
+
+// True for a disk that gets the limits and the defaults for speed.
+[[nodiscard]] bool is_tunable_disk(pugi::xml_node device);
+
+// Replaces the limit of an interface in both directions. 0 removes it.
+void limit_interface(pugi::xml_node interface, std::uint64_t bytes_per_second);
+
 // Makes the vCPUs cores of one socket, unless that would prevent a live migration to a newer QEMU.
 // The domain must have its final <cpu> and machine type.
 void set_cpu_topology(pugi::xml_node domain, const DomainInput& input);

@@ -21,6 +21,7 @@
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/guest/vm_logs.hpp"
 #include "resources/providers/libvirt/replication/dirty_bitmaps.hpp"
+#include "resources/providers/libvirt/resize/devices.hpp"
 #include "resources/providers/libvirt/resize/growth.hpp"
 #include "resources/providers/libvirt/templates/platform.hpp"
 #include "resources/storage/image_format.hpp"
@@ -690,6 +691,11 @@ Outcome LibvirtCompute::resize(const InstanceName& name, const ResizeVm& sizes) 
       grow_disk_in_use(hypervisor_, replication_, storage_.of(found.metadata->disk), found, volume,
                        bytes);
       note({.incarnation = sizes.incarnation, .disk_sizes = {{volume, bytes}}});
+    }
+    for (const auto& [key, value] : sizes.settings) {
+      change_devices(hypervisor_, storage_.of(found.metadata->disk),
+                     hypervisor_.must_find(name, sizes.incarnation, found.connection), key, value);
+      note({.incarnation = sizes.incarnation, .settings = {{key, value}}});
     }
   });
 }

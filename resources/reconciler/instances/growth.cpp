@@ -44,8 +44,9 @@ namespace {
 
 constexpr int resize_failures_max = 3;  // After so many, the user is told how to do without.
 
-// Returns one action for the memory and the vCPUs and one for the disks, as far as they change. One
-// of them may have to wait for hours, and must not hold up the other.
+// Returns one action for each live attribute, one for the memory and the vCPUs, and one for the
+// disks, as far as they change. One of them may have to wait for hours, and must not hold up
+// another.
 std::vector<ResizeVm> make_resizes(const Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const std::optional<VmSpec> grown = pending_growth(ctx.cluster, s.desired, s.instance, vm);
@@ -62,6 +63,8 @@ std::vector<ResizeVm> make_resizes(const Context& ctx, const Subject& s) {
     }
   }
   std::vector<ResizeVm> all;
+  for (const auto& setting : changed_live_settings(vm.spec, *grown))
+    all.push_back({.incarnation = vm.incarnation, .settings = {setting}});
   if (compute.memory_kib != 0 || compute.vcpus != 0) all.push_back(std::move(compute));
   if (!disks.disk_sizes.empty()) all.push_back(std::move(disks));
   return all;
@@ -128,9 +131,31 @@ Duration delay_after_gap(const Failure& failure) {
   return failure.count <= 2 ? Duration(1min) : failure.count == 3 ? Duration(1h) : Duration(24h);
 }
 
+// Returns an ISO image that the action inserts and the VM's host lacks, or an empty string.
+std::string find_missing_iso(const Context& ctx, const Subject& s, const ResizeVm& work) {
+  if (!work.settings.contains("cdrom")) return {};
+  for (const std::string& iso : s.instance.cdroms) {
+    if (!ctx.index.host(s.vm->host)->images.contains(iso)) return iso;
+  }
+  return {};
+}
+
+Reason why_iso_is_missing(ImageDistribution& images, const HostView& host, const std::string& iso) {
+  const auto delay = images.check_transfer(iso, host);
+  if (!delay) return {ReasonCode::resize_pending, "waiting for the copy of " + iso};
+  if (delay->why.empty()) {
+    return {ReasonCode::resize_blocked,
+            "no online host has the image " + iso + "; see: agentctl image list"};
+  }
+  return {delay->waiting ? ReasonCode::resize_pending : ReasonCode::resize_blocked, delay->why};
+}
+
 // Returns why the action cannot be sent now; empty when it can.
-Reason resize_obstacle(Context& ctx, const Subject& s, const ResizeVm& work) {
+Reason resize_obstacle(Context& ctx, ImageDistribution& images, const Subject& s,
+                       const ResizeVm& work) {
   const HostId host = s.vm->host;
+  if (const std::string iso = find_missing_iso(ctx, s, work); !iso.empty())
+    return why_iso_is_missing(images, *ctx.index.host(host), iso);
   const std::string shortage =
       growth_shortage(*ctx.ledger().of(host), work.added_memory_kib, work.added_vcpus);
   if (!shortage.empty()) {
@@ -146,7 +171,8 @@ Reason resize_obstacle(Context& ctx, const Subject& s, const ResizeVm& work) {
     return {ReasonCode::resize_blocked,
             brief(failure->error) + ". It is retried" +
                 (has_gap ? " after " + format_duration(delay_after_gap(*failure)) : "") +
-                "; to apply the sizes with a restart, run: agentctl restart " + s.name.value};
+                "; to apply the " + (work.settings.empty() ? "sizes" : "change") +
+                " with a restart, run: agentctl restart " + s.name.value};
   }
   if (!why.empty()) return {ReasonCode::resize_pending, std::move(why.text)};
   if (work.disk_sizes.empty()) return {};
@@ -159,14 +185,19 @@ std::string describe_growth(const Subject& s, const ResizeVm& work) {
   after.memory_kib += work.added_memory_kib;
   after.vcpus += work.added_vcpus;
   for (const auto& [volume, bytes] : work.disk_sizes) after.disk_sizes[volume] = bytes;
+  for (const auto& [key, value] : work.settings) set_setting(after, key, value);
   return spec_difference(s.vm->spec, after);
 }
 
 }  // namespace
 
-Decision grow_vm(Context& ctx, const Subject& s) {
+Decision grow_vm(Context& ctx, ImageDistribution& images, const Subject& s) {
   for (ResizeVm& work : make_resizes(ctx, s)) {
-    if (!resize_obstacle(ctx, s, work).empty()) continue;
+    const HostView& host = *ctx.index.host(s.vm->host);
+    const std::string iso = find_missing_iso(ctx, s, work);
+    if (!iso.empty() && !images.check_transfer(iso, host))
+      return images.transfer(s, iso, host, "needed for the CD-ROM drive of " + s.name.value);
+    if (!resize_obstacle(ctx, images, s, work).empty()) continue;
     if (must_leave_replicas(ctx, s, work)) {
       // The record is stored first, and the replicas are then detached like any others.
       // (rule 25.2: drop before detach)
@@ -180,11 +211,12 @@ Decision grow_vm(Context& ctx, const Subject& s) {
   return Decision::pass();
 }
 
-Decision report_growth(Context& ctx, const Subject& s) {
+Decision report_growth(Context& ctx, ImageDistribution& images, const Subject& s) {
   for (const ResizeVm& work : make_resizes(ctx, s)) {
-    const Reason why = resize_obstacle(ctx, s, work);
+    const Reason why = resize_obstacle(ctx, images, s, work);
     if (why.empty()) continue;
-    const std::string what = "resize (" + describe_growth(s, work) + ")";
+    const std::string what =
+        (work.settings.empty() ? "resize (" : "change (") + describe_growth(s, work) + ")";
     if (why.code == ReasonCode::resize_blocked)
       return ctx.block(s.name, why.code, what + " is blocked: " + why.text);
     return ctx.wait(s.name, why.code, what + " is pending: " + why.text);

@@ -1,9 +1,11 @@
-// Gives running VMs more memory, vCPUs and disk space. (docs/design/INSTANCES.md, "Resizing")
+// Gives running VMs more memory, vCPUs and disk space, and changes their CDs, links and I/O limits.
+// (docs/design/INSTANCES.md, "Resizing")
 #pragma once
 #include <optional>
 #include <string>
 
 #include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/storage/image_distribution.hpp"
 
 namespace cierzo {
 
@@ -21,10 +23,10 @@ namespace cierzo {
 namespace reconciler {
 
 // Resizes a running VM. It passes while the VM has to wait, so that the VM is still maintained.
-Decision grow_vm(Context& ctx, const Subject& s);
+Decision grow_vm(Context& ctx, ImageDistribution& images, const Subject& s);
 
 // Reports why a resize of the running VM is pending or blocked.
-Decision report_growth(Context& ctx, const Subject& s);
+Decision report_growth(Context& ctx, ImageDistribution& images, const Subject& s);
 
 }  // namespace reconciler
 }  // namespace cierzo

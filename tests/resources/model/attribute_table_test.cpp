@@ -134,6 +134,8 @@ std::string markdown_table() {
     const std::set<std::string_view> growing{"vm_mem", "vm_ncpu", "disk_size", "volumes"};
     if (growing.contains(attribute.name)) {
       notes += ", can grow live";
+    } else if (attribute.is_live) {
+      notes += ", changes live";
     } else if (!attribute.restart_key.empty()) {
       notes += ", restart";
     }
