@@ -15,6 +15,7 @@ constexpr const char* type_prefix = "type/";
 constexpr const char* breaker_prefix = "breaker/";
 constexpr const char* instances_at_stop_prefix = "stopped-instances/";
 constexpr const char* instance_stop_prefix = "instance-stopped/";
+constexpr const char* stayed_frozen_prefix = "stayed-frozen/";
 constexpr const char* drain_prefix = "drained/";
 constexpr const char* maintenance_prefix = "maintenance/";
 constexpr const char* shutdown_prefix = "shutdown/";
@@ -108,6 +109,10 @@ std::string instance_stop_key(const InstanceName& name) {
   return instance_stop_prefix + name.value;
 }
 
+std::string stayed_frozen_key(const InstanceName& name) {
+  return stayed_frozen_prefix + name.value;
+}
+
 std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.value); }
 
 std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_string(host.value); }
@@ -173,6 +178,9 @@ void Desired::update(const election::Catalog& catalog) {
   stopped_instances_.clear();
   for (const CatalogEntry& entry : entries_under(catalog, instance_stop_prefix))
     stopped_instances_[{entry.name}] = entry.value;
+  stayed_frozen_.clear();
+  for (const CatalogEntry& entry : entries_under(catalog, stayed_frozen_prefix))
+    stayed_frozen_.insert({entry.name});
   update_recovered(catalog);
   update_history(catalog);
   update_deletions(catalog);

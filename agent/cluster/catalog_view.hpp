@@ -18,6 +18,7 @@
 //   deleted/NAME/ID        Deletion
 //   released/INSTANCE      ReleaseRecord (rule 35: release from self-fencing)
 //   instance-stopped/NAME  the user who has stopped that instance
+//   stayed-frozen/NAME     that instance is not frozen again (controllers/frozen_guests.cpp)
 //   move                   Move, from `agentctl rebalance`
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
@@ -76,6 +77,7 @@ inline constexpr const char* deletion_prefix = "deleted/";
 [[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 [[nodiscard]] std::string instance_stop_key(const InstanceName& name);
+[[nodiscard]] std::string stayed_frozen_key(const InstanceName& name);
 inline constexpr const char* move_key = "move";
 [[nodiscard]] std::string maintenance_key(HostId host);  // HostId{} is the whole cluster.
 [[nodiscard]] std::string shutdown_key(HostId host);
@@ -179,6 +181,8 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, std::string>& stopped_instances() const {
     return stopped_instances_;
   }
+  // Returns the instances that backups and snapshots do not freeze, because they stayed frozen.
+  [[nodiscard]] const std::set<InstanceName>& stayed_frozen() const { return stayed_frozen_; }
   // Returns the state of a cluster recovery, if there was one. (rule 22: bootstrap and recovery)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // Returns the changes that mark the resource as applied or deleted after a recovery, so that its
@@ -216,6 +220,7 @@ class Desired {
   std::map<InstanceName, DiskRecord> disk_records_;
   std::map<InstanceName, ReleaseRecord> releases_;
   std::map<InstanceName, std::string> stopped_instances_;
+  std::set<InstanceName> stayed_frozen_;
   std::set<std::string> history_types_;
   std::map<std::string, std::string> type_of_revision_;  // By its bytes, so it is decoded once.
   std::map<std::string, std::shared_ptr<const Deletion>> deletions_;  // By their bytes too.

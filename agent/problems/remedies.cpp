@@ -55,6 +55,7 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::out_of_space:
       return {{"show_host", {instance.host()}}};
     case ReasonCode::guest_unresponsive:
+    case ReasonCode::guest_frozen:
       return {{"reset_vm", {name}}};
     case ReasonCode::network_fault:
       return {{"console", {name}}};

@@ -22,7 +22,7 @@ static_assert(has_same_order(Guarding::released, wire::Guarding_MAX, 0));
 static_assert(has_same_order(Arrival::whole, wire::Arrival_MAX, 0));
 static_assert(has_same_order(Leave::State::left, wire::LeaveState_MAX, 0));
 static_assert(has_same_order(ReplicaLink::State::failed, wire::LinkState_MAX));
-static_assert(has_same_order(Silence::Phase::shutdown, wire::SilencePhase_MAX, 0));
+static_assert(has_same_order(Silence::Phase::frozen, wire::SilencePhase_MAX, 0));
 static_assert(has_same_order(GatewayState::silent, wire::GatewayState_MAX, 0));
 static_assert(has_same_order(PoolAccess::timed_out, wire::PoolAccess_MAX, 0));
 static_assert(has_same_order(Capability::replication, wire::Capability_MAX));
@@ -163,6 +163,7 @@ void describe(Table<Observed>& table) {
   table.add("since", &Observed::since, age);
   table.add("reachability", &Observed::reachability);
   table.add("silence", &Observed::silence);
+  table.add("left_frozen", &Observed::left_frozen);
   table.add("hangs", &Observed::hangs);
   table.add("started_with_address", &Observed::started_with_address, short_text);
   table.add("forced_off", &Observed::forced_off);

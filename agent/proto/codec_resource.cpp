@@ -67,6 +67,7 @@ void describe(Table<VmSettings>& table) {
   table.add("disk_bytes", &VmSettings::disk_bytes);
   table.add("volumes", &VmSettings::volumes);
   table.add("timeouts", &VmSettings::timeouts);
+  table.add("freeze", &VmSettings::freeze);
   table.add("watchdog", &VmSettings::watchdog);
   table.add("disk_format", &VmSettings::disk_format);
   table.add("allowed_addresses", &VmSettings::allowed_addresses);

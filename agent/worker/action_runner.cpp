@@ -326,7 +326,7 @@ void ActionRunner::press_power_button(const StopVm& stop, Time deadline) {
 bool ActionRunner::guest_hangs(const StopVm& stop) const {
   const Silence silence = context_.silence ? context_.silence() : Silence{};
   const auto at = hang_deadline(silence, {.hang = stop.hang_timeout});
-  return silence.phase == Silence::Phase::running && at && *at <= context_.executor->now();
+  return silence.interrupts_service() && at && *at <= context_.executor->now();
 }
 
 void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_again) {

@@ -14,6 +14,7 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
   const PolledVm& vm = *local.vm;
   HangDetector::Signs signs;
   signs.uses_ssh = vm.metadata.spec.access == GuestAccess::ssh;
+  signs.writes_when_left_frozen = vm.writes_when_left_frozen;
   signs.address = network_.last_answer(vm.metadata.instance);
   signs.is_excused = !local.watch || local.waits_for_storage(pool) ||
                      (leave != nullptr && leave->state == Leave::State::in_progress);
@@ -30,7 +31,9 @@ void HangMonitor::update(LocalInstance& local, const Leave* leave, PoolAccess po
   if (!local.hang.observe(signs)) return;
   // A guest that has suspended to idle looks hung. A key could stop a boot loader's countdown.
   const bool has_booted = local.hang.agent_has_answered() || local.hang.address_has_answered();
-  inspect_silent_guest(vm, has_booted && local.hang.silence().phase != Silence::Phase::none);
+  const Silence::Phase phase = local.hang.silence().phase;
+  inspect_silent_guest(
+      vm, has_booted && phase != Silence::Phase::none && phase != Silence::Phase::frozen);
 }
 
 void HangMonitor::inspect_silent_guest(const PolledVm& vm, bool wakes) {

@@ -249,6 +249,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.arrival = vm->arrival;
     seen.process_hangs = vm->process_hangs;
     seen.disk_closed = vm->disk_access == DiskAccess::closed;
+    seen.left_frozen = vm->writes_when_left_frozen.has_value();
     seen.lost_files = vm->lost_files;
     seen.resume = aged(resume);
     seen.primary = vm->primary;

@@ -35,12 +35,19 @@ bool HangDetector::observe(const Signs& signs) {
   is_suspected_ = !signs.agent_answers && !answered_again && was_probed &&
                   !signs.address->answers && !lacks_address && !signs.is_excused;
   was_excused_ = signs.is_excused || (was_excused_ && !signs.agent_answers);
-  if (!is_suspected_) end_silence();
-  return is_suspected_;
+  frozen_writes_ = signs.is_excused ? std::nullopt : signs.writes_when_left_frozen;
+  if (silence_.phase == Silence::Phase::frozen ? !frozen_writes_ : !is_suspected_) end_silence();
+  return is_suspected_ || frozen_writes_.has_value();
 }
 
 void HangDetector::take(const std::optional<GuestActivity>& activity, Time now) {
   was_excused_ |= activity && activity->waits_for_storage;
+  if (frozen_writes_ && activity && activity->disk_writes == frozen_writes_) {
+    counters_.reset();
+    if (silence_.phase != Silence::Phase::frozen)
+      silence_ = {Silence::Phase::frozen, ++silences_, now, now};
+    return;
+  }
   if (!is_suspected_ || !activity || activity->waits_for_storage) return end_silence();
   if (std::exchange(was_excused_, false)) excuse_ended_ = now;
   // The guest may have hung before this host began to watch it. Its agent was running then.

@@ -5,6 +5,9 @@
 // packet that it sends, and a disk request, as during a crash dump or a file system check. Anything
 // that the host cannot find out counts as a sign of life too, so that it restarts the timer. CPU
 // time is none, because a kernel spins after a panic.
+//
+// A guest that a backup has left frozen still answers its address and reads its disks. Its only
+// sign of life is a write, and after one it is judged like any other guest.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -26,6 +29,7 @@ class HangDetector {
     // The VM is paused or migrating, or the host's network or storage has a fault.
     bool is_excused = false;
     bool uses_ssh = false;  // It has no guest agent, whose channel would show a shutdown.
+    std::optional<std::uint64_t> writes_when_left_frozen{};  // As in PolledVm.
   };
 
   // The VM was found running, after a live migration or a restart of the agent.
@@ -58,10 +62,11 @@ class HangDetector {
   // The first unanswered probe of an address that the guest should have had by then.
   std::optional<Time> address_missed_at_;
   bool asked_to_stop_ = false, uses_ssh_ = false;
-  bool is_suspected_ = false;  // The last result of observe().
+  bool is_suspected_ = false;  // The last signs showed no life.
   bool was_excused_ = false;   // The next activity that is taken ends an excuse.
   Time excuse_ended_{};        // A boot or a shutdown gets its whole time again from then.
   std::optional<std::pair<std::uint64_t, std::uint64_t>> counters_;  // Of the last activity.
+  std::optional<std::uint64_t> frozen_writes_;  // From the last signs; none during an excuse.
   Time last_activity_{};
   std::uint32_t silences_ = 0;
   Silence silence_;

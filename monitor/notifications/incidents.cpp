@@ -41,10 +41,11 @@ std::optional<Incident> incident_behind(const Action& action, const Observed& vm
   const std::string& name = action.instance.value;
   const std::string id = to_string(vm.incarnation), subject = name + " " + place;
   if (const auto* reset = std::get_if<ResetVm>(&action.work)) {
-    return Incident{
-        "reset/" + name,
-        subject + " is reset, because its " + (reset->hung ? "guest hangs" : "health check fails"),
-        fmt::format("{}/{}/{}", id, vm.hangs.count, vm.resets)};
+    const char* cause = !reset->hung     ? "health check fails"
+                        : vm.left_frozen ? "guest has stayed frozen"
+                                         : "guest hangs";
+    return Incident{"reset/" + name, subject + " is reset, because its " + cause,
+                    fmt::format("{}/{}/{}", id, vm.hangs.count, vm.resets)};
   }
   if (const auto* script = std::get_if<RunScript>(&action.work)) {
     const std::string& role = script->role.value;

@@ -16,6 +16,7 @@
 #include "resources/reconciler/instances/growth.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
+#include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/resume.hpp"
@@ -267,6 +268,7 @@ class Reporter {
                {ReasonCode::link_down, "its network is disconnected, and no health checks run"});
       }
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
+      if (copy->left_frozen && !stop) add_frozen_guest(status);
     }
     if (copy && copy->process_hangs && !reconciler::waits_for_ceph(index_, *copy))
       add_hung_process(status);
@@ -361,6 +363,16 @@ class Reporter {
                   "its QEMU process does not respond. To replace it, run: agentctl reset " +
                       status.name.value};
     append(reason, status.reason);
+    status.reason = std::move(reason);
+  }
+
+  // Its health checks may pass. The plan says nothing of it if an earlier step has decided.
+  static void add_frozen_guest(InstanceStatus& status) {
+    status.state = InstanceState::failed;
+    if (status.reason.code == ReasonCode::guest_frozen) return;
+    Reason reason{ReasonCode::guest_frozen, reconciler::describe_frozen_guest(status.name)};
+    // A planned reset has the same reason.
+    if (status.reason.code != ReasonCode::action_planned) append(reason, status.reason);
     status.reason = std::move(reason);
   }
 

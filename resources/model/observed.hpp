@@ -155,6 +155,8 @@ struct Observed {
   Time since{};  // When `run` changed or the guest began or ceased to answer; leader's clock.
   Reachability reachability{};
   Silence silence{};
+  // A backup or a snapshot has frozen its guest, which has neither thawed nor rebooted since.
+  bool left_frozen = false;
   Failure hangs{};  // The resets of its hung guest since that last answered for long enough.
   std::string started_with_address{};  // The VM is on the network of this static address.
   bool forced_off = false;  // The last VM was destroyed, because its guest did not shut down.

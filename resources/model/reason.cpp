@@ -54,6 +54,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::storage_mismatch, "storage_mismatch"},
     {ReasonCode::disk_unavailable, "disk_unavailable"},
     {ReasonCode::out_of_space, "out_of_space"},
+    {ReasonCode::guest_frozen, "guest_frozen"},
     {ReasonCode::original_active, "original_active"},
     {ReasonCode::data_in_use, "data_in_use"},
     {ReasonCode::resize_blocked, "resize_blocked"},

@@ -65,6 +65,7 @@ enum class ReasonCode {
   storage_mismatch,  // A host has other storage than the instance has written to.
   disk_unavailable,  // A stateful instance waits for the disk that has its data.
   out_of_space,  // The VM is paused until its host has disk space.
+  guest_frozen,  // A backup or a snapshot could not thaw the guest.
   original_active,  // The VM that it was imported from runs, or can start by itself.
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   resize_blocked,  // The VM serves, but cannot get its new sizes.

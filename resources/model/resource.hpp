@@ -159,6 +159,7 @@ struct VmSettings {
   std::uint64_t disk_bytes = 0;  // The size of the root disk. 0 means the size of the image.
   Volumes volumes{};
   GuestTimeouts timeouts{};
+  bool freeze = true;         // Backups and snapshots freeze the file systems of its guest.
   bool watchdog = false;      // The VM has a watchdog device, which resets it.
   std::string disk_format{};  // Of a shared disk: "raw", "qcow2", or empty for the recorded one.
   // What the guest may use besides its own address and MAC: addresses, networks and MACs, or only

@@ -19,12 +19,19 @@ struct Silence {
     reboot,
     running,
     shutdown,  // Its agent has ended in an orderly way, as it does before a reboot too.
+    // It is Observed::left_frozen, and has written nothing since. Other signs of life do not count,
+    // because a frozen guest shows them too.
+    frozen,
   };
   Phase phase = Phase::none;
   std::uint32_t number = 0;  // Tells one silence from the next, since no digest covers the times.
   // Hosts send these two as ages, which the leader converts to its own clock.
   Time since{};
   Time phase_since{};  // When the boot or the shutdown began.
+  // True if the guest is known to be neither booting nor shutting down.
+  [[nodiscard]] bool interrupts_service() const {
+    return phase == Phase::running || phase == Phase::frozen;
+  }
   bool operator==(const Silence&) const = default;
 };
 
@@ -34,7 +41,7 @@ struct Silence {
   if (silence.phase == Silence::Phase::none || timeouts.hang == Duration::zero())
     return std::nullopt;
   const Time silent_enough = silence.since + timeouts.hang;
-  if (silence.phase == Silence::Phase::running) return silent_enough;
+  if (silence.interrupts_service()) return silent_enough;
   const bool stops = silence.phase == Silence::Phase::shutdown;
   return std::max(silent_enough, silence.phase_since + (stops ? timeouts.shutdown : timeouts.boot));
 }

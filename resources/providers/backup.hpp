@@ -66,10 +66,20 @@ class DiskCapture {
   std::string shared_format;  // The format of a shared disk.
 };
 
-// The `pre_backup` and `post_backup` scripts of an instance, in the order in which they run.
+// How a guest is prepared for a capture.
 struct BackupScripts {
+  // Its `pre_backup` and `post_backup` scripts, in the order in which they run.
   std::vector<GuestCommand> before, after;
+  bool freeze = true;          // VmSettings::freeze
+  bool stayed_frozen = false;  // It has done so before. It is not frozen, and the task warns.
 };
+
+// Returns what an administrator can do about a guest that is not frozen, because it stayed frozen.
+[[nodiscard]] inline std::string stayed_frozen_advice(const InstanceName& name) {
+  return "To accept that, set `freeze: false` for its role. To freeze it again, fix the cause and "
+         "run: agentctl retry " +
+         name.value + " --freeze";
+}
 
 // Test VMs that can reach each other and nothing else. They end with this object, and with
 // the agent's process. They are not instances: no poll lists them, but their memory counts as used.

@@ -52,6 +52,8 @@ struct PolledVm {
   bool process_hangs = false;  // Observed::process_hangs
   DiskAccess disk_access = DiskAccess::open;
   LostFiles lost_files{};
+  // Set if the VM is Observed::left_frozen: its GuestActivity::disk_writes when that began.
+  std::optional<std::uint64_t> writes_when_left_frozen{};
 };
 
 // The state of a host at one moment.
@@ -92,7 +94,8 @@ struct GuestActivity {
   bool waits_for_storage = false;
   // A guest agent has its channel open. One that is ended closes it, and a hung one does not.
   bool agent_connected = false;
-  std::uint64_t bytes_sent = 0;  // A counter for all of its interfaces on bridges.
+  std::uint64_t bytes_sent = 0;                // A counter for all of its interfaces on bridges.
+  std::optional<std::uint64_t> disk_writes{};  // Of `disk_requests`; none if the process hangs.
 };
 
 // A hint that the host should be polled again.
@@ -110,6 +113,7 @@ struct VmEvent {
     guest_connected,
     guest_gone,
     lease_changed,
+    left_frozen_changed,
     hypervisor_gone,
     hypervisor_back
   };

@@ -179,7 +179,7 @@ constexpr Step step_table[] = {
     {When::paused, [](Steps& x, auto& s) { return move_vm_without_space(x.ctx, x.evacuation, s); }},
     {When::paused, stateless<resume_vm>},
     {When::halted, stateless<remove_halted_vm>},
-    {When::silent_on_host, stateless<reset_hung_guest>},
+    {When::running_on_host, stateless<reset_hung_guest>},
     // A running VM is moved or restarted on purpose.
     {When::running_on_host,
      [](Steps& x, auto& s) { return evacuate_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},

@@ -359,6 +359,20 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
         change_row(breaker.instance.value + " " + breaker.role.value, ChangeKind::reset);
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_record(breaker)});
   }
+  for (const Instance& instance : instances) {
+    if (!request.freeze() || (!only.value.empty() && instance.name != only) ||
+        !leader.desired().stayed_frozen().contains(instance.name))
+      continue;
+    const auto is_still_frozen = [&](const Observed& vm) {
+      return vm.name == instance.name && vm.left_frozen && vm.presence == Presence::present;
+    };
+    if (std::ranges::any_of(leader.cluster().observed, is_still_frozen)) {
+      return call.answer(refused("the guest of " + instance.name.value + " is still frozen", {},
+                                 "first run: agentctl reset " + instance.name.value));
+    }
+    *accepted.add_changes() = change_row(instance.name.value + " freeze", ChangeKind::reset);
+    changes.push_back({stayed_frozen_key(instance.name), std::nullopt});
+  }
   if (changes.empty()) {
     *accepted.add_changes() =
         change_row(only.value.empty() ? name.value : only.value, ChangeKind::unchanged);

@@ -12,8 +12,8 @@
 namespace cierzo::api {
 namespace {
 
-std::string describe_summary(const BackupSummary& summary, bool unfrozen,
-                             const std::string& times) {
+std::string describe_summary(const BackupSummary& summary, bool unfrozen, const std::string& times,
+                             const std::vector<std::string>& stayed_frozen) {
   std::vector<std::string> parts;
   if (summary.has_age_s()) {
     parts.push_back("the last is " + describe_age(summary.age_s()) +
@@ -29,6 +29,9 @@ std::string describe_summary(const BackupSummary& summary, bool unfrozen,
                     std::string(" for the stateful role") + (roles.size() == 1 ? " " : "s ") +
                     manifests::join(roles, ", "));
   }
+  if (!stayed_frozen.empty())
+    parts.push_back("no freeze of " + manifests::join(stayed_frozen, ", ") +
+                    ", which stayed frozen");
   if (!summary.activity().empty()) parts.push_back(summary.activity());
   return manifests::join(parts, "; ");
 }
@@ -82,7 +85,12 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
                            (job.state() == jobs::WAITING ? " is waiting" : " is running"));
     }
   }
-  summary.set_text(describe_summary(summary, history.unfrozen(), history.times()));
+  std::vector<std::string> stayed_frozen;
+  for (const Instance& instance : desired.instances) {
+    if (leader.desired().stayed_frozen().contains(instance.name))
+      stayed_frozen.push_back(instance.name.value);
+  }
+  summary.set_text(describe_summary(summary, history.unfrozen(), history.times(), stayed_frozen));
   return summary;
 }
 

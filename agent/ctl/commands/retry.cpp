@@ -26,13 +26,26 @@ void confirm_end_of_quarantine(Context& context, const std::string& name) {
                 "see: agentctl status"};
 }
 
-int run_retry(Context& context, const std::string& name) {
+struct RetryOptions {
+  std::string name;
+  bool freeze = false;
+};
+
+std::vector<Option> declare_retry(RetryOptions& options) {
+  return {
+      resource_or_instance_argument(options.name).require(),
+      Option("--freeze", &options.freeze, "Also let backups freeze a guest that stayed frozen")};
+}
+
+int run_retry(Context& context, const RetryOptions& options) {
+  const std::string& name = options.name;
   const std::size_t slash = name.find('/');
   const Named named = slash == std::string::npos
                           ? look_up_name(context, name)
                           : Named{name.substr(0, slash), name.substr(slash + 1)};
   api::RetryRequest request;
   request.set_instance(named.instance);
+  request.set_freeze(options.freeze);
   const auto answer = api_post(context, resource_path(named.resource) + "/retry", request);
   for (const api::ChangeRow& row : answer.changes()) {
     if (row.name() == named.resource && row.change() == api::ChangeKind::reset)
@@ -48,7 +61,7 @@ Closes their circuit breakers and resets the backoff. The restart policy begins
 again at its first step. For an admin, it also ends a quarantine.
 )",
                                      .examples = {"agentctl retry myweb-server-1"}},
-                                    declare_resource_name, run_retry);
+                                    declare_retry, run_retry);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -124,6 +124,9 @@ struct ControllerContext {
 // Fills in ClusterState::deletions, and forgets each deleted resource whose disks are gone.
 [[nodiscard]] std::unique_ptr<Controller> make_deletions_controller(
     const ControllerContext& context, const Leader& leader);
+// Keeps Desired::stayed_frozen() current.
+[[nodiscard]] std::unique_ptr<Controller> make_frozen_guests_controller(
+    const ControllerContext& context, const Leader& leader);
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);

@@ -185,6 +185,11 @@ const jobs::Status& JobCoordinator::start_or_poll_task(const std::string& id, Ho
   jobs::Message message;
   if (make_task && is_unknown_to_host(id)) {
     *message.mutable_start() = make_task();
+    // This is the one place that every task passes, whichever kind of job captures a guest.
+    const backup::Part& part = message.start().part();
+    if (deps_.desired.stayed_frozen().contains(
+            {part.source().empty() ? part.instance() : part.source()}))
+      message.mutable_start()->mutable_part()->set_stayed_frozen(true);
   } else {
     message.set_poll(id);
     message.set_output_after(task.status.output().end());

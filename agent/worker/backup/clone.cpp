@@ -71,8 +71,9 @@ FetchedDisks copy_present_disks(const DesiredResource& source, const backup::Par
   control.begin_step("capturing the disks of " + part.source());
   // This keeps the bitmaps of all repositories, so the next backups stay incremental.
   const ChainRecord record(state_directory + chains_directory, part.source(), {});
-  const auto capture = drivers.backup->capture(vm, part.running(), backup_scripts_of(source, vm),
-                                               record.tracking(), directory, control, "copy");
+  const auto capture =
+      drivers.backup->capture(vm, part.running(), backup_scripts_of(source, vm, part),
+                              record.tracking(), directory, control, "copy");
   FetchedDisks copied{{}, capture->disk_id, capture->shared_format};
   for (const CapturedDisk& disk : capture->disks) {
     if (part.volumes_only() && disk.volume.empty()) continue;

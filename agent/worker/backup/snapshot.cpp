@@ -64,7 +64,7 @@ void snapshot_own_disk(RunningTask& running, SnapshotDriver& snapshots, BackupDr
   preparation.send();
   preparation.await(replica_preparation_limit);
   SnapshotOrder order{instance, task.snapshot(), task.part().running(),
-                      backup_scripts_of(desired, instance), directory.path};
+                      backup_scripts_of(desired, instance, task.part()), directory.path};
   for (const auto& partner : task.partners()) order.replicas.insert(partner.second.replica());
   auto signaled = std::chrono::steady_clock::now();
   order.signal_replicas = [&] {

@@ -115,8 +115,8 @@ class PartWriter {
   void store_disks(const Instance& instance, const ChainRecord& record) {
     context_.control.begin_step("capturing the disks of " + part_.instance);
     const auto capture = context_.driver.capture(
-        instance, task_.part().running(), backup_scripts_of(desired_, instance), record.tracking(),
-        directory_.path, context_.control, "backup");
+        instance, task_.part().running(), backup_scripts_of(desired_, instance, task_.part()),
+        record.tracking(), directory_.path, context_.control, "backup");
     backup::Chain chain;
     chain.set_backup(label_.id);
     for (const CapturedDisk& disk : capture->disks)
@@ -143,8 +143,9 @@ class PartWriter {
 }  // namespace
 
 // The roles are prepared in the order of the type, and released in the opposite order.
-BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& instance) {
-  BackupScripts scripts;
+BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& instance,
+                                const backup::Part& part) {
+  BackupScripts scripts{{}, {}, instance.freeze, part.stayed_frozen()};
   for (const RoleName& name : instance.roles) {
     const RoleType& role = *desired.type->role(name);
     const auto command = [&](const Program& program, const std::string& kind) {

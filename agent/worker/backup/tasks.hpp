@@ -94,7 +94,7 @@ void require_valid_record(const DesiredResource& saved);
 [[nodiscard]] const Instance& require_instance(const DesiredResource& desired,
                                                const std::string& name);
 [[nodiscard]] BackupScripts backup_scripts_of(const DesiredResource& desired,
-                                              const Instance& instance);
+                                              const Instance& instance, const backup::Part& part);
 [[nodiscard]] backup::Listed to_listed(const StoredBackup& stored);
 // "the root disk of shop-database-1"
 [[nodiscard]] std::string describe_disk(const std::string& instance, const std::string& volume);

@@ -191,6 +191,7 @@ HostPoll LibvirtCompute::poll() {
                             row.plugs});
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
         poll.vms.back().disk_access = disk_access_.state(row.name);
+        poll.vms.back().writes_when_left_frozen = hypervisor_.frozen_guests.find(row.name);
         if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
         (void)try_storage([&] {
           poll.vms.back().process_hangs = !is_changing_snapshots(
@@ -764,7 +765,11 @@ Outcome LibvirtCompute::move_disk(const InstanceName& name, const MoveDisk& move
 }
 
 void LibvirtCompute::listen(std::function<void(VmEvent)> listener) {
-  hypervisor_.events->listen(std::move(listener));
+  hypervisor_.events->listen(
+      [&frozen = hypervisor_.frozen_guests, next = std::move(listener)](const VmEvent& event) {
+        if (event.what == VmEvent::What::rebooted) frozen.note_reboot(event.instance);
+        if (next) next(event);
+      });
 }
 
 }  // namespace cierzo::libvirt

@@ -8,6 +8,7 @@ namespace cierzo::libvirt {
 
 Hypervisor::Hypervisor(const LibvirtConfig& config)
     : pending(config.state_directory + "/renewed"),
+      frozen_guests(config.state_directory + "/backup/frozen"),
       events(std::make_shared<VmEventSink>()),
       processes(config.pid_directory,
                 [sink = events](const std::string& domain, const Incarnation& incarnation) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "resources/os/transfers.hpp"
+#include "resources/providers/libvirt/backup/frozen_guests.hpp"
 #include "resources/providers/libvirt/block_jobs.hpp"
 #include "resources/providers/libvirt/connection.hpp"
 #include "resources/providers/libvirt/domains.hpp"
@@ -46,6 +47,7 @@ struct Hypervisor {
   [[noreturn]] void throw_last_libvirt_error(const Connection& connection, const std::string& what);
 
   const PendingIncarnations pending;
+  FrozenGuests frozen_guests;
   const std::shared_ptr<VmEventSink> events;
   DomainList domains;
   ProcessWatch processes;

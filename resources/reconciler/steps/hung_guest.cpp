@@ -10,6 +10,8 @@
 namespace cierzo::reconciler {
 namespace {
 
+constexpr const char* left_frozen_text = "its guest has stayed frozen after a backup or a snapshot";
+
 // Returns when the guest is to be reset; none if nothing is wrong with it or the reset is off.
 std::optional<Time> reset_time(const Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
@@ -30,7 +32,9 @@ std::string describe_hang(const Context& ctx, const Subject& s) {
   const Silence& silence = s.vm->silence;
   const std::string phase = format_duration(ctx.cluster.now - silence.phase_since);
   std::string text = "its guest has not booted within " + phase;
-  if (silence.phase == Silence::Phase::shutdown) {
+  if (silence.phase == Silence::Phase::frozen) {
+    text = std::string(left_frozen_text) + ", and has written nothing for " + phase;
+  } else if (silence.phase == Silence::Phase::shutdown) {
     text = "its guest began to shut down " + phase + " ago, and has fallen silent";
   } else if (silence.phase == Silence::Phase::running) {
     text = "its guest has shown no sign of life for " +
@@ -40,7 +44,22 @@ std::string describe_hang(const Context& ctx, const Subject& s) {
   return resets == 0 ? text : text + "; it was already reset " + counted(resets, "time");
 }
 
+Decision report_frozen_guest(Context& ctx, const Subject& s, const std::optional<Time>& at) {
+  const std::string outlook =
+      at ? "it is reset in " + format_duration(std::max(*at - ctx.cluster.now, Duration::zero()))
+      : s.instance.timeouts.hang == Duration::zero()
+          ? "it is not reset, because hang_timeout is off"
+          : "it is reset only if it has written nothing since";
+  return ctx.block(s.name, ReasonCode::guest_frozen, describe_frozen_guest(s.name, outlook));
+}
+
 }  // namespace
+
+std::string describe_frozen_guest(const InstanceName& name, const std::string& outlook) {
+  return std::string(left_frozen_text) + ", so its services may be unable to write" +
+         (outlook.empty() ? "" : "; " + outlook) + ". To reset it now, run: agentctl reset " +
+         name.value;
+}
 
 Decision reset_hung_guest(Context& ctx, const Subject& s) {
   const std::optional<Time> at = reset_time(ctx, s);
@@ -60,6 +79,7 @@ Decision reset_hung_guest(Context& ctx, const Subject& s) {
 Decision report_hung_guest(Context& ctx, const Subject& s) {
   const Silence& silence = s.vm->silence;
   const std::optional<Time> at = reset_time(ctx, s);
+  if (s.vm->left_frozen && !find_open_breaker(ctx, s, 0)) return report_frozen_guest(ctx, s, at);
   const bool boots =
       silence.phase == Silence::Phase::first_boot || silence.phase == Silence::Phase::reboot;
   const bool may_boot = boots && ctx.cluster.now < silence.phase_since + s.instance.timeouts.boot;

@@ -128,8 +128,20 @@ auto all(T& x) {
               A, B, C, D, E, F, G, H, I, J, K, L, M, N)
   CIERZO_BIND(39, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K, L, M, N, O)
+  CIERZO_BIND(40, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P)
+  CIERZO_BIND(41, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q)
+  CIERZO_BIND(42, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R)
   CIERZO_BIND(48, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y)
+  CIERZO_BIND(49, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y, Z)
+  CIERZO_BIND(50, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y, Z, AA)
+  CIERZO_BIND(51, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y, Z, AA, AB)
   static_assert(n < 0, "add a line for this number of fields");
 }
 #undef CIERZO_BIND

@@ -106,10 +106,19 @@ class LibvirtTestHost : public TestHost {
 };
 
 const char* word_of(VmEvent::What what) {
-  constexpr std::array words = {"started",        "stopped",         "died",
-                                "paused",         "resumed",         "rebooted",
-                                "watchdog_reset", "guest_connected", "guest_gone",
-                                "lease_changed",  "hypervisor_gone", "hypervisor_back"};
+  constexpr std::array words = {"started",
+                                "stopped",
+                                "died",
+                                "paused",
+                                "resumed",
+                                "rebooted",
+                                "watchdog_reset",
+                                "guest_connected",
+                                "guest_gone",
+                                "lease_changed",
+                                "left_frozen_changed",
+                                "hypervisor_gone",
+                                "hypervisor_back"};
   return words.at(static_cast<std::size_t>(what));
 }
 

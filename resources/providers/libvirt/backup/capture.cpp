@@ -1,5 +1,6 @@
 #include "resources/providers/libvirt/backup/capture.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <filesystem>
@@ -7,6 +8,7 @@
 #include <map>
 #include <sstream>
 #include <thread>
+#include <utility>
 
 #include "resources/common/text.hpp"
 #include "resources/domain_xml/backup.hpp"
@@ -14,6 +16,7 @@
 #include "resources/os/child.hpp"
 #include "resources/os/files.hpp"
 #include "resources/providers/libvirt/backup/disk_readers.hpp"
+#include "resources/providers/libvirt/guest/activity.hpp"
 #include "resources/providers/libvirt/guest/agent_channel.hpp"
 #include "resources/providers/libvirt/replication/block_graph.hpp"
 
@@ -207,10 +210,16 @@ class Capturer::Capture final : public DiskCapture {
   // Runs the scripts around a freeze of the guest, and calls `work` during the freeze.
   void with_guest_frozen(const DomainFound& domain, const BackupScripts& scripts,
                          const std::function<void()>& work) {
-    if (is_guest_frozen(domain) == true) refuse(name_.value + ": " + frozen_guest_error(name_));
+    const bool is_left_frozen = hypervisor_.frozen_guests.find(domain.name).has_value();
+    const bool stayed_frozen = is_left_frozen || scripts.stayed_frozen;
+    const bool may_freeze = scripts.freeze && !stayed_frozen;
+    if (!is_left_frozen && is_guest_frozen(domain) == true)
+      refuse(name_.value + ": " + frozen_guest_error(name_));
     marker_ = {domain.name.uuid, domain.name.id};
     start_watchdog();
-    const bool answers = await_guest(domain);
+    const bool needs_guest = may_freeze || !scripts.before.empty() || !scripts.after.empty();
+    const bool answers = needs_guest && await_guest(domain, may_freeze);
+    if (marker_.thaw) hypervisor_.frozen_guests.note_freeze(name_);
     if (!answers && !scripts.before.empty())
       refuse(name_.value + ": its guest does not respond, so `pre_backup` cannot run");
     if (answers) marker_.scripts = scripts.after;
@@ -223,7 +232,8 @@ class Capturer::Capture final : public DiskCapture {
       refuse(name_.value + " is being migrated, or has another job of libvirt");
     }
     send_to_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
-    const std::string why_not = !answers       ? "its guest does not respond"
+    const std::string why_not = stayed_frozen  ? "its guest has stayed frozen before"
+                                : !answers     ? "its guest does not respond"
                                 : marker_.thaw ? freeze_guest(domain)
                                                : "it has no QEMU guest agent";
     // After a failure the freeze may still be in progress, so the guest is thawed before the
@@ -234,9 +244,10 @@ class Capturer::Capture final : public DiskCapture {
     work();
     thaw(domain);
     control_.check();
-    if (!frozen) {
+    if (!frozen && scripts.freeze) {
       control_.warn("the file systems of " + name_.value + " were not frozen (" + why_not +
-                    "), so its " + what_ + " is like a disk after a power failure");
+                    "), so its " + what_ + " is like a disk after a power failure" +
+                    (stayed_frozen ? ". " + stayed_frozen_advice(name_) : ""));
     }
     // A failure counts, because a lock that `pre_backup` took may have ended too early.
     for (const GuestCommand& script : marker_.scripts) run_script(script);
@@ -270,11 +281,12 @@ class Capturer::Capture final : public DiskCapture {
   }
 
   // Returns whether the guest responds, and notes in the marker whether it can be frozen.
-  bool await_guest(const DomainFound& domain) {
+  bool await_guest(const DomainFound& domain, bool may_freeze) {
     const auto until = std::chrono::steady_clock::now() + busy_guest_limit;
     for (;; control_.pause(10 * guest_command_poll)) {
       const Outcome ping = owner_.guests_.ping(name_);
       if (ping.kind == FailureKind::frozen) refuse(name_.value + ": " + ping.text);
+      if (ping.ok() && !may_freeze) return true;
       marker_.thaw = ping.ok() && is_guest_frozen(domain) == false;
       if (marker_.thaw || std::chrono::steady_clock::now() > until) return ping.ok();
     }
@@ -324,7 +336,12 @@ class Capturer::Capture final : public DiskCapture {
 
   void thaw(const DomainFound& domain) {
     if (!marker_.thaw) return;
-    if (!thaw_guest(domain)) refuse("the guest of " + name_.value + " does not respond to a thaw");
+    if (!thaw_guest(domain)) {
+      refuse("the guest of " + name_.value +
+             " does not respond to a thaw, and may be unable to write. If it stays frozen, run: "
+             "agentctl reset " +
+             name_.value);
+    }
     send_to_watchdog("copying\n");
     marker_.thaw = false;
     marker_.write(owner_.marker_path(name_));
@@ -351,15 +368,17 @@ Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor,
       storage_(storage),
       guests_(guests),
       markers_(config.state_directory + "/backup/captures") {
-  hypervisor.block_jobs.set_unfinished_backup_check([markers = markers_](const InstanceName& name) {
-    const std::string path = markers + "/" + name.value;
-    std::error_code error;
-    const auto written = std::filesystem::last_write_time(path, error);
-    if (error) return false;
-    const Marker marker = Marker::read(path);
-    const auto age = std::filesystem::file_time_type::clock::now() - written;
-    return marker.thaw || (!marker.scripts.empty() && age < post_backup_wait_limit);
-  });
+  hypervisor.block_jobs.set_unfinished_backup_check(
+      [markers = markers_, &frozen = hypervisor.frozen_guests](const InstanceName& name) {
+        if (std::ranges::count(frozen.list(), name) > 0) return true;
+        const std::string path = markers + "/" + name.value;
+        std::error_code error;
+        const auto written = std::filesystem::last_write_time(path, error);
+        if (error) return false;
+        const Marker marker = Marker::read(path);
+        const auto age = std::filesystem::file_time_type::clock::now() - written;
+        return marker.thaw || (!marker.scripts.empty() && age < post_backup_wait_limit);
+      });
 }
 
 std::string Capturer::marker_path(const InstanceName& name) const {
@@ -390,20 +409,54 @@ bool Capturer::run_with_guest_frozen(const InstanceName& name, bool running,
 void Capturer::undo(const InstanceName& name) {
   const std::string path = marker_path(name);
   if (!path_exists(path)) return;
-  const Marker marker = Marker::read(path);
+  Marker marker = Marker::read(path);
   const auto domain = hypervisor_.find(name);
   if (domain && domain->name.uuid == marker.uuid && domain->name.id == marker.id) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
     const bool thawed = !marker.thaw || thaw_guest(*domain);
     const bool ended = BlockJobs::end_backup(domain->handle.get());
-    if (!thawed || !ended) refuse("an earlier backup of " + name.value + " could not be ended yet");
+    if ((!thawed && !thaw_or_record(*domain)) || !ended)
+      refuse("an earlier backup of " + name.value + " could not be ended yet");
+    if (std::exchange(marker.thaw, false) && !marker.scripts.empty()) marker.write(path);
     for (const GuestCommand& script : marker.scripts) {
+      if (hypervisor_.frozen_guests.find(domain->name))
+        refuse(name.value + " has yet to run " + script.log + ", because its guest is frozen");
       const Outcome outcome = run_in_guest(guests_, name, script, [] {}).outcome;
       if (!outcome.ok()) refuse(name.value + " has yet to run " + script.log + ": " + outcome.text);
     }
   }
   remove_file(path);
+}
+
+// A guest is blamed only for the thaws that it misses while its VM runs and its storage works.
+bool Capturer::thaw_or_record(const DomainFound& domain) {
+  const InstanceName name{domain.name.domain};
+  std::optional<std::chrono::steady_clock::time_point> until;
+  while (!hypervisor_.frozen_guests.has_rebooted_since_freeze(name) &&
+         !hypervisor_.frozen_guests.find(domain.name)) {
+    if (run_state(domain.handle) != RunState::running) return false;
+    const auto writes =
+        read_guest_activity(hypervisor_, name).value_or(GuestActivity{}).disk_writes;
+    if (!writes) return false;
+    // The reading has waited for the end of a pause by the guard.
+    if (!until) until = std::chrono::steady_clock::now() + busy_guest_limit;
+    if (std::chrono::steady_clock::now() > *until) {
+      hypervisor_.frozen_guests.add(domain.name, *writes);
+      hypervisor_.events->emit(VmEvent::What::left_frozen_changed, name.value);
+      break;
+    }
+    if (thaw_guest(domain)) break;
+    std::this_thread::sleep_for(10 * guest_command_poll);  // A missing guest agent fails at once.
+  }
+  return true;
+}
+
+void Capturer::thaw_recorded_guest(const InstanceName& name) {
+  const auto domain = hypervisor_.find(name);
+  if (domain && hypervisor_.frozen_guests.find(domain->name) && !thaw_guest(*domain)) return;
+  hypervisor_.frozen_guests.remove(name);
+  hypervisor_.events->emit(VmEvent::What::left_frozen_changed, name.value);
 }
 
 void Capturer::recover() {
@@ -414,6 +467,8 @@ void Capturer::recover() {
     (void)guarded(
         [&] { const Capture leftover(*this, {marker.filename().string()}, {}, control); });
   }
+  for (const InstanceName& name : hypervisor_.frozen_guests.list())
+    (void)guarded([&] { thaw_recorded_guest(name); });
 }
 
 }  // namespace cierzo::libvirt

@@ -3,6 +3,7 @@
 //
 // Three parties can undo a capture. Its own thread does it normally. If the agent dies, a watchdog
 // process does it at once. A marker file makes recover() do it, for the cases in which both fail.
+// A guest that answers no thaw is handed to FrozenGuests, and recover() keeps trying.
 #pragma once
 #include <functional>
 #include <memory>
@@ -41,6 +42,10 @@ class Capturer {
   [[nodiscard]] std::string marker_path(const InstanceName& name) const;
   // Does what the marker lists, and removes it. Throws Refused if something is left to do.
   void undo(const InstanceName& name);
+  // Repeats a thaw that has failed. Returns true once the guest is thawed or recorded as left
+  // frozen, and false if the failure may be the host's.
+  [[nodiscard]] bool thaw_or_record(const DomainFound& domain);
+  void thaw_recorded_guest(const InstanceName& name);
 
   const LibvirtConfig& config_;
   Hypervisor& hypervisor_;

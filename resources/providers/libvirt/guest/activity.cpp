@@ -9,11 +9,19 @@
 namespace cierzo::libvirt {
 namespace {
 
+struct DiskRequests {
+  std::uint64_t all = 0;
+  std::optional<std::uint64_t> writes{};
+  bool operator==(const DiskRequests&) const = default;
+};
+
 // Returns none if libvirt does not say. It waits for QEMU's monitor.
-std::optional<std::uint64_t> count_disk_requests(const Domain& domain) {
+std::optional<DiskRequests> count_disk_requests(const Domain& domain) {
   virDomainBlockStatsStruct all_disks{};
   if (virDomainBlockStats(domain.get(), "", &all_disks, sizeof all_disks) != 0) return std::nullopt;
-  return static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL));
+  return DiskRequests{
+      static_cast<std::uint64_t>(std::max(all_disks.rd_req + all_disks.wr_req, 0LL)),
+      static_cast<std::uint64_t>(std::max(all_disks.wr_req, 0LL))};
 }
 
 // Unlike a busy monitor, a lost one does not come back.
@@ -28,7 +36,7 @@ bool has_lost_monitor(const Domain& domain) {
 bool is_storage_stalled(const Domain& domain, std::int64_t pid) {
   if (!has_blocked_thread(pid)) return false;
   if (is_domain_busy(domain)) return true;
-  const std::optional<std::uint64_t> before = count_disk_requests(domain);
+  const std::optional<DiskRequests> before = count_disk_requests(domain);
   return has_blocked_thread(pid) && count_disk_requests(domain) == before;
 }
 
@@ -58,10 +66,10 @@ std::optional<GuestActivity> read_guest_activity(Hypervisor& hypervisor, const I
     if (!hangs && is_domain_busy(domain->handle)) return;
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
     const auto requests =
-        hangs ? std::optional<std::uint64_t>(0) : count_disk_requests(domain->handle);
+        hangs ? std::optional(DiskRequests{}) : count_disk_requests(domain->handle);
     if (!xml || !requests) return;
-    activity = {*requests, false, guest_agent_connected(xml.get()),
-                count_bytes_sent(hypervisor, name)};
+    activity = {requests->all, false, guest_agent_connected(xml.get()),
+                count_bytes_sent(hypervisor, name), requests->writes};
   });
   return activity;
 }
