@@ -32,6 +32,8 @@ struct HostUsage {
   std::size_t retained = 0;  // The number of disks in its retention area.
   // The instances whose in-sync replica it has, while their own disk is available or is not.
   std::vector<std::string> replicas{}, only_copies{};
+  // Its VMs whose disks depend on the network: replicated, RBD, shared and external ones.
+  std::vector<std::string> network_disks{};
 };
 
 struct MemberChange {
@@ -62,5 +64,11 @@ struct RecoveryMembers {
 [[nodiscard]] MemberChange validate_member_change(const api::HostChange& change,
                                                   const election::Members& members,
                                                   const std::function<HostUsage(HostId)>& usage);
+
+// Returns the error of a change of addresses that needs a drain first, or none. The connections
+// that a VM has opened to its storage use the old address as their source, and cannot be moved.
+[[nodiscard]] MemberChange check_dropped_addresses(const election::Member& before,
+                                                   const election::Member& after,
+                                                   const HostUsage& usage);
 
 }  // namespace cierzo

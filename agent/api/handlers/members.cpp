@@ -73,7 +73,11 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   }
   for (const Observed& observed : cluster.observed) {
     const bool there = observed.presence != Presence::absent || observed.overlay;
-    if (observed.host == host && there) names.insert(observed.name.value);
+    if (observed.host != host || !there) continue;
+    names.insert(observed.name.value);
+    if (observed.presence == Presence::present &&
+        (storage_traits(observed.disk).redundant || observed.external_disks))
+      ties.network_disks.push_back(observed.name.value);
   }
   for (const InFlight& sent : cluster.in_flight) {
     if (sent.action.on == host) names.insert(sent.action.instance.value);
@@ -161,8 +165,15 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
   for (const election::Member& member : judged.members) {
     const election::Member* before = known.find(member.id);
     const bool moves = before != nullptr && before->addresses() != member.addresses();
-    if (moves && change.action() == "set" && !change.force() && tested == nullptr)
-      return test_new_addresses(call, change, member);
+    if (!moves || change.action() != "set" || change.force()) continue;
+    if (tested == nullptr) return test_new_addresses(call, change, member);
+    // The test comes first, so that nobody drains a host for a mistyped address.
+    const MemberChange stall =
+        check_dropped_addresses(*before, member, usage_of(leader, call.cluster.hosts(), member.id));
+    if (!stall.errors.empty() && known.all().size() > 1) {
+      return call.answer(
+          refused("set " + change.name() + ": nothing was changed", stall.errors, stall.next));
+    }
   }
   ApplyAnswer accepted = accepted_answer(
       change.name(), judged.unchanged ? ChangeKind::unchanged : change_kind(change));

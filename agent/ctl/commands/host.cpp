@@ -95,8 +95,8 @@ std::vector<Option> declare_host_set(HostOptions& options) {
       Option("--witness", &options.witness,
              "Make an empty host a witness, which votes but runs no VMs"),
       Option("--force", &options.force,
-             "Do not test the addresses; with --witness, confirm that a host without a hypervisor "
-             "runs no VMs"),
+             "Change the addresses without a test or a drain; with --witness, confirm that a host "
+             "without a hypervisor runs no VMs"),
       host_address_option(options),
       host_zone_option(options)};
 }
@@ -108,6 +108,8 @@ const Registration host_set_subcommand(
 The other hosts test each new address first, and nothing is changed if they
 cannot reach the host's agent there. The list replaces all addresses of the
 host. Its first entry is link 0, its second is link 1, and so on.
+Drain the host before it gives up an address. The command refuses while VMs
+with replicated, RBD or shared disks run there, because those would stall.
 )",
      .examples = {"agentctl host set node4 --voter yes", "agentctl host set node4 --zone rack2",
                   "agentctl host set node4 --address 10.77.0.14,10.78.0.14"}},

@@ -186,6 +186,26 @@ TEST_F(MembershipTest, AListOfAddressesReplacesAllLinks) {
   }
 }
 
+TEST_F(MembershipTest, AHostWithNetworkDisksIsDrainedBeforeItGivesUpAnAddress) {
+  HostUsage usage;
+  usage.reachable = true;
+  usage.network_disks = {"db-vm-1"};
+  const auto needs_drain = [&](const std::vector<std::string>& from,
+                               const std::vector<std::string>& to) {
+    Member before = members_.all()[0], after = before;
+    before.set_addresses(from);
+    after.set_addresses(to);
+    return !check_dropped_addresses(before, after, usage).errors.empty();
+  };
+  EXPECT_TRUE(needs_drain({"10.0.0.1"}, {"10.0.0.21"}));
+  EXPECT_TRUE(needs_drain({"10.0.0.1", "10.1.0.1"}, {"10.0.0.1"}));
+  EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.1", "10.1.0.1"}));
+  EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.1:7401"}));
+  EXPECT_FALSE(needs_drain({"node1.example.org"}, {"10.0.0.1"}));
+  usage.network_disks.clear();
+  EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.21"}));
+}
+
 TEST_F(MembershipTest, AllDuplicateValuesAreReportedAtOnce) {
   api::HostChange change = add("node1", 2);
   change.set_address("10.0.0.3");

@@ -78,6 +78,16 @@ void Firewall::set_hosts(ProtectedHosts cluster) {
   input_.cluster = std::move(cluster);
 }
 
+bool Firewall::is_unlisted_address(const std::string& address) {
+  const std::lock_guard lock(input_mutex_);
+  bool knows_hosts = false;
+  for (const auto& [id, host] : input_.cluster.hosts) {
+    if (std::ranges::count(host.configured, address) > 0) return false;
+    knows_hosts = knows_hosts || !host.configured.empty();
+  }
+  return knows_hosts;
+}
+
 void Firewall::set_leases(Leases leases) {
   for (auto& [mac, lease] : leases) lease.seconds = 0;  // A renewal must not reload the rules.
   const std::lock_guard lock(input_mutex_);

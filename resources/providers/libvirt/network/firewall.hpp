@@ -40,6 +40,10 @@ class Firewall {
   void set_live_replica_ports(const std::set<std::uint16_t>& ports,
                               std::chrono::steady_clock::time_point listed_after);
 
+  // True if no agent has this IP address or DNS name according to set_hosts(); false before that
+  // call. It does not block.
+  [[nodiscard]] bool is_unlisted_address(const std::string& address);
+
   struct State {
     std::string error{};                   // Why the rules are not in force; empty if they are.
     bool restored = false;                 // Another program had deleted them.

@@ -579,6 +579,10 @@ void LibvirtReplication::check_links(const PolledVm& vm, Known& known, const Pol
       peer.error = "the replica has not responded for " + format_duration(timeout);
       peer.connection->cancel();
       sockets->shut_down();
+    } else if (const std::string receiver = file_text(peer.connection->directory() + receiver_file);
+               is_up && !receiver.empty() && firewall_.is_unlisted_address(receiver)) {
+      // The link still works, so it is replaced before the loss of that address stalls the guest.
+      peer.error = "the host of the replica no longer has the address " + receiver;
     }
     is_explained = is_explained || !peer.error.empty() || link.state == LinkIs::failed;
   }
