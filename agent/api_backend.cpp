@@ -213,10 +213,7 @@ std::string ApiBackend::explain_removal() const {
   if (replaced && members().has_key(config_.self, node_.key())) return {};
   return std::string(replaced ? "another host has taken over this host's ID"
                               : "this host was removed from the cluster") +
-         ". To add it again, stop its agent, delete " + config_.state +
-         "/state.db*, run `agentctl host add" +
-         (replaced ? "` with a new ID" : " " + config_.name + "`") +
-         " on a cluster member, and start the agent";
+         "; see docs/guides/hosts.md#add-a-removed-host-again";
 }
 
 std::string ApiBackend::explain_no_leader() const {

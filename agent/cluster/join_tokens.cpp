@@ -10,6 +10,7 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
 #include "resources/common/lookup.hpp"
+#include "resources/common/shell.hpp"
 
 namespace cierzo {
 namespace {
@@ -54,8 +55,12 @@ std::optional<JoinDecision> check_request(const api::JoinRequest& request,
     if (member.name == request.name()) {
       return refuse("a host named " + member.name + " already exists",
                     "choose another name with `agentctl host join --name NAME`. To replace that "
-                    "host instead, run on a cluster member: agentctl host replace " +
-                        member.name + " --key '" + request.key() + "'");
+                    "host instead, run this on a cluster member, and then join again: agentctl "
+                    "host replace " +
+                        member.name + " --key " + shell_quote(request.key()) +
+                        (endpoint_of(member.address) == endpoint
+                             ? ""
+                             : " --address " + shell_quote(request.address())));
     }
     for (const std::string& address : member.addresses()) {
       if (endpoint_of(address) != endpoint) continue;

@@ -62,7 +62,7 @@ void check_dns_names(MemberChange& result) {
 void check_key(const std::string& key, MemberChange& result) {
   if (const auto problem = key_error(key)) {
     result.errors.push_back("key: " + *problem);
-    result.next = "print the public key on that host: agentctl keygen";
+    result.next = "the public key is in the first line of /etc/cierzo/secret.key on that host";
   }
 }
 
@@ -148,7 +148,8 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
     return;
   }
   result.errors.push_back(member.name + " still has " + names);
-  result.next = "stop or delete their resources, or power the host off and wait until it is lost";
+  result.next = "move them with: agentctl host drain " + member.name +
+                ". A stopped VM leaves its disk behind, so start or delete it first";
 }
 
 // Checks that a future witness has no VMs. The leader ignores witnesses, so they would run twice.
@@ -213,6 +214,9 @@ void replace(const api::HostChange& change, election::Member& member, const Host
   if (member.has_key(change.key()))
     result.errors.emplace_back("key: the host already has this key");
   check_no_vms(member, usage, change.force(), result);
+  // The new host takes over the ID, so a disk that it still has is used again.
+  if (usage.lost && !change.force() && !usage.disks.empty() && usage.instances.empty())
+    result.next = "add --force, which gives up no data: these VMs then wait for their disks";
   member.key = change.key();
   member.next_key.clear();
   member.retired_keys.clear();

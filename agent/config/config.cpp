@@ -278,9 +278,11 @@ class Checks {
         return;
       }
       const std::string index = std::to_string(own - draft_.hosts.begin());
-      refuse(
-          "hosts[" + index + "].key",
-          "is not the public key of " + draft_.config.secret_key_file + ", which is " + public_key);
+      refuse("hosts[" + index + "].key", "is not the public key of " +
+                                             draft_.config.secret_key_file + ", which is " +
+                                             public_key +
+                                             ". If the file was replaced, restore it, or see "
+                                             "docs/guides/hosts.md#replace-a-lost-key");
     }
   }
 

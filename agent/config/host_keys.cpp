@@ -20,6 +20,11 @@ constexpr std::array<std::string_view, 4> well_known = {
     "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID", "D:)Q[IlAW!ahhC2ac:9*A}h:p?([4%wOTJ%JR%cs",
     "rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7", "JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6"};
 
+// The cluster would reject a member that only creates a new key.
+constexpr const char* missing_key_advice =
+    "; on a new host, create one with agentctl keygen. On a cluster member, restore the file, or "
+    "see docs/guides/hosts.md#replace-a-lost-key";
+
 [[noreturn]] void refuse(const std::string& path, const std::string& why) {
   throw KeyError(path + ": " + why);
 }
@@ -33,7 +38,7 @@ std::string text_of(int fd, const std::string& path) {
     if (got == 0) return text;
     text.append(block, static_cast<std::size_t>(got));
     if (text.size() > 64 * 1024)
-      refuse(path, "is too long for a key file; create one with agentctl keygen");
+      refuse(path, std::string("is too long for a key file") + missing_key_advice);
   }
 }
 
@@ -74,8 +79,7 @@ std::optional<std::string> key_error(std::string_view key) {
 std::string read_secret_key(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
   if (file.get() < 0) {
-    refuse(path, std::string("cannot be opened: ") + std::strerror(errno) +
-                     "; create one with agentctl keygen");
+    refuse(path, std::string("cannot be opened: ") + std::strerror(errno) + missing_key_advice);
   }
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode))
@@ -97,7 +101,7 @@ std::string read_secret_key(const std::string& path) {
     if (!key.empty()) refuse(path, "contains more than one key");
     key = line;
   }
-  if (key.empty()) refuse(path, "contains no key; create one with agentctl keygen");
+  if (key.empty()) refuse(path, std::string("contains no key") + missing_key_advice);
   if (const auto problem = key_error(key)) refuse(path, "the key " + *problem);
   return key;
 }

@@ -172,9 +172,11 @@ void LinkConnection::take_event(const Endpoint::Frames& frames) {
   if (std::exchange(refusal_logged_, true)) return;
   const std::string at = " at " + address_;
   if (kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
-    shared_.log(peer_.name + at + " rejected this host's key; add " + shared_.public_key +
-                " as the key of host " + std::to_string(shared_.config.self.value) +
-                " in its configuration");
+    shared_.log(peer_.name + at + " rejected this host's key " + shared_.public_key +
+                ". If this lasts, the host was removed or its key was changed; see "
+                "docs/guides/hosts.md. Before a cluster's first start, check `hosts` in the "
+                "agentd.yaml of " +
+                peer_.name);
   } else {
     shared_.log("the handshake with " + peer_.name + at +
                 " failed; check that the public key listed for it is correct");

@@ -14,6 +14,7 @@
 #include <cstring>
 
 #include "agent/proto/codec.hpp"
+#include "resources/common/shell.hpp"
 #include "resources/os/space_reserve.hpp"
 
 namespace cierzo {
@@ -91,7 +92,9 @@ void make_private(const std::string& path) {
 [[noreturn]] void refuse_corrupt(const std::string& path, const std::string& why) {
   throw StoreError(path + " cannot be used: " + why +
                    ". Do not restore an older copy, because the file records this host's votes. "
-                   "Move the directory away; the host then rejoins with an empty state");
+                   "Keep the rest of the directory, which has the disks of the VMs. To get the "
+                   "state from the other voters, run: systemctl stop agentd && rm " +
+                   shell_quote(path) + "* && systemctl start agentd");
 }
 
 // Creates the directory (0711), sets its existing files to 0600, and takes the lock that keeps out

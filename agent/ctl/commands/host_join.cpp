@@ -66,16 +66,17 @@ std::string read_token(Context& context, const JoinOptions& options) {
 }
 
 // Returns the advice for a host that already belongs to a cluster, usually because `cluster init`
-// was run on every host. The disks of its VMs must be moved away, or the new cluster would delete
-// them as orphans.
+// was run on every host. The new cluster would stop its VMs as orphans.
 std::string leave_cluster_hint(const std::string& config) {
   const ConfigRead read = load_config(config);
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
   const std::string clear = "systemctl stop agentd && rm " + quote_argument(config) + " " +
                             quote_argument(state) + "/*.db*";
-  return "see: agentctl host list. If it is the only host and runs no VMs, run: " + clear +
-         "; then join again. Otherwise stop its agent, and move " + config + " and all of " +
-         state + " away";
+  return "see: agentctl host list. If this host was removed, or is the only one and has no "
+         "resources, run: " +
+         clear +
+         "; then join again. Otherwise, first remove it from its cluster (docs/guides/hosts.md), "
+         "or back up and delete the resources of a single host";
 }
 
 api::JoinView read_join_response(const api::ApiResponse& response) {

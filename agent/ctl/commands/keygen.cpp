@@ -18,7 +18,8 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   if (exists && !options.force) {
     throw Refusal{exit_failed,
                   file + " already exists and identifies this host; nothing was changed",
-                  "to replace the key, run: agentctl keygen --force " + file};
+                  "its first line has the public key. To change the key of a cluster member, run: "
+                  "agentctl host rotate-key; on any other host, add --force"};
   }
   const KeyPair keys = generate_keys();
   // The new key is renamed into place, so that a full disk cannot destroy the old one.

@@ -367,11 +367,12 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   // The other disk is removed once the VM serves. If it may have data, an administrator decides.
   const Observed* rival = find_rival_disk(s.copies.disks);
   if (rival && !may_restart_on_empty_disk(s.instance)) {
-    return ctx.block(s.name, ReasonCode::disk_conflict,
-                     "it has disks on " + ctx.index.host_name(disk.host) + " and " +
-                         ctx.index.host_name(rival->host) +
-                         ", and which is newer is unknown. Remove the outdated " + s.name.value +
-                         ".qcow2 by hand");
+    return ctx.block(
+        s.name, ReasonCode::disk_conflict,
+        "it has disks on " + ctx.index.host_name(disk.host) + " and " +
+            ctx.index.host_name(rival->host) +
+            ", and which is newer is unknown. On the host with the outdated one, move the files " +
+            s.name.value + ".* out of the disk directory");
   }
   ctx.reservations.release_evacuation_reservation(s.instance);
   if (must_leave_disk_behind(ctx, s, disk) || must_give_up(ctx, s, disk)) {

@@ -306,7 +306,7 @@ class CorruptStore : public StoreTest {
   void expect_refused() {
     const std::string why = refusal();
     EXPECT_NE(why.find("state.db cannot be used"), std::string::npos) << why;
-    EXPECT_NE(why.find("Move the directory away"), std::string::npos) << why;
+    EXPECT_NE(why.find("Keep the rest of the directory"), std::string::npos) << why;
   }
 };
 

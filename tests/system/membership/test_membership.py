@@ -110,7 +110,7 @@ def test_a_host_with_vms_cannot_become_a_witness(cluster):
 def test_a_host_with_vms_cannot_be_removed(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "remove", busy)
-    assert "still has all-node-" in output and "stop or delete" in output
+    assert "still has all-node-" in output and f"agentctl host drain {busy}" in output
     cluster.agentctl(cluster.leader(), "delete", "--yes", "all", seconds=60)
 
 
