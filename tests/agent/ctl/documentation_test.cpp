@@ -206,8 +206,8 @@ std::string find_unknown_word(const std::string& text) {
   words >> name;
   const Subcommand* subcommand = name.starts_with("-") ? &table : table.find_subcommand(name);
   if (subcommand == nullptr) return name;
-  if (subcommand != &table && !subcommand->subcommands.empty() && words >> name &&
-      std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; })) {
+  while (subcommand != &table && !subcommand->subcommands.empty() && words >> name &&
+         std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; })) {
     subcommand = subcommand->find_subcommand(name);
     if (subcommand == nullptr) return name;
   }
@@ -229,6 +229,59 @@ TEST(Documents, CommandsInSentencesExist) {
       EXPECT_EQ(find_unknown_word(named), "") << document.path << ": agentctl " << named;
     }
   }
+}
+
+// Returns the commands that the messages in C++ source advise, after a colon or in backquotes. A
+// simple expression between two literals becomes "1". A command ends at any other expression, and
+// is then marked as incomplete.
+std::vector<std::pair<std::string, bool>> advised_commands(const std::string& source) {
+  static const std::regex adjacent(R"("\s+")");
+  static const std::regex value(
+      R"(" \+\s+[\w.>*:-]+(\([\w.>-]*(\(\))?\))?[\w.]*( \+\s+"|(?=[,;)}]))|\{\d?\})");
+  static const std::regex command(R"(^ ?agentctl ([a-z].*?)(\. |[;,`"\\\n)}<]| &&)(\s*\+)?)");
+  std::vector<std::pair<std::string, bool>> found;
+  for (std::size_t at = 1; (at = source.find("agentctl", at)) != source.npos; ++at) {
+    const std::size_t line = source.rfind('\n', at) + 1;
+    if (source.substr(line, at - line).find("//") != source.npos) continue;
+    const std::size_t from = at - std::min<std::size_t>(at, 80);
+    const std::string before = std::regex_replace(source.substr(from, at - from), adjacent, "");
+    if (!before.ends_with(": ") && !before.ends_with("`")) continue;
+    const std::string text =
+        std::regex_replace(std::regex_replace(source.substr(at, 400), adjacent, ""), value, "1");
+    if (std::smatch match; std::regex_search(text, match, command))
+      found.emplace_back(match[1], !match[3].matched);
+  }
+  return found;
+}
+
+// A command without arguments is only named. One with arguments must have all that are required.
+TEST(Messages, AdvisedCommandsParse) {
+  static const std::regex placeholder(R"(\b[A-Z]+(=\w+)?\b)");
+  static const std::regex has_argument(R"( (1|[A-Z]+)\b)");
+  static const std::regex glued_value(R"(([a-z])1\b)");
+  std::size_t parsed_count = 0;
+  for (const std::string& path : repository_files()) {
+    if (!path.ends_with("pp") || path.starts_with("tests/")) continue;
+    for (const auto& [advised, is_complete] : advised_commands(text_of(root / path))) {
+      const std::string text = std::regex_replace(advised, glued_value, "$1 1");
+      EXPECT_EQ(find_unknown_word(text), "") << path << ": agentctl " << text;
+      if (!is_complete || !std::regex_search(text, has_argument) ||
+          text.find_first_of("[|") != text.npos)
+        continue;
+      const std::vector<std::string> words =
+          words_at("agentctl " + std::regex_replace(text, placeholder, "1"), 0);
+      std::vector<const char*> argv;
+      for (const std::string& word : words) argv.push_back(word.c_str());
+      std::istringstream in;
+      std::ostringstream out, err;
+      Terminal terminal{in, out, err};
+      const auto parsed = parse_command_line(static_cast<int>(argv.size()), argv.data(), terminal);
+      EXPECT_FALSE(std::holds_alternative<int>(parsed)) << path << ": agentctl " << text << "\n"
+                                                        << err.str();
+      ++parsed_count;
+    }
+  }
+  EXPECT_GT(parsed_count, 100U) << "too few commands were found";
 }
 
 void expect_up_to_date(const std::string& path, const std::string& generated) {

@@ -42,6 +42,14 @@ def read_guide(page):
     return text.replace("/usr/share/cierzo", str(REPOSITORY / "resources")).replace("/var/tmp/images", str(IMAGES))
 
 
+def read_commands(page, heading, replacements=None):
+    """Returns the shell blocks below a heading of a guide. `replacements` adapts the example's names."""
+    section = re.search(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?=^#+ |\Z)", read_guide(page))[1]
+    if replacements:
+        section = re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], section)
+    return re.findall(r"(?s)```sh\n(.*?)```", section)
+
+
 def build_images():
     """Runs the guides' commands that build images. They need the network, which an enclosure lacks."""
     for page in "batch-clusters", "web-sites":

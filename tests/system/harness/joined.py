@@ -26,26 +26,34 @@ class JoinedCluster(Cluster):
         """Creates the cluster with these options of `cluster init`, and returns it."""
         first = self.hosts[0]
         for host in self.hosts:
-            # Debian's installer writes this. libvirt looks its host up at each start, and DNS would time out.
-            host.run("sh", "-ec", "echo 127.0.0.1 localhost >/run/hosts; echo 127.0.1.1 $(hostname) >>/run/hosts\n"
-                     "mount --bind /run/hosts /etc/hosts")
-            host.run("ip", "route", "add", "default", "via", self.network.control)
-            host.run("mkdir", "-p", "/var/lib/cierzo/images")  # The package does that.
+            self.install(host)
             if host is first:
                 self.agentctl(host, "cluster", "init", "--no-start", *options)
             else:
                 self.agentctl(host, "host", "join", "--no-start", self.agentctl(first, "host", "invite").strip())
-            # The test machine's /dev/kvm may be unable to boot a guest.
-            lines = [f"virtualization: {self.virtualization}", self.settings]
-            if SLOWDOWN > 1 and host is first:
-                lines.append(f"timing: {{{TIMING}}}")
-            with open(host.directory / "cierzo/agentd.yaml", "a", encoding="utf-8") as file:
-                print(*lines, sep="\n", file=file)
-            self.start_agent(host)
+            self.start_new_agent(host)
             self.wait_until_online()
         if len(self.hosts) == 3:
             self.wait_until(lambda: all(row["voter"] for row in self.status()["hosts"]), 60, "all vote")
         return self
+
+    def install(self, host):
+        """Does what Debian and the package do for a host. Each boot needs that again."""
+        # Debian's installer writes this. libvirt looks its host up at each start, and DNS would time out.
+        host.run("sh", "-ec", "echo 127.0.0.1 localhost >/run/hosts; echo 127.0.1.1 $(hostname) >>/run/hosts\n"
+                 "mount --bind /run/hosts /etc/hosts")
+        host.run("ip", "route", "add", "default", "via", self.network.control)
+        host.run("mkdir", "-p", "/var/lib/cierzo/images")  # The package does that.
+
+    def start_new_agent(self, host):
+        """Completes the agentd.yaml that `cluster init` or `host join` has written, and starts the agent."""
+        # The test machine's /dev/kvm may be unable to boot a guest.
+        lines = [f"virtualization: {self.virtualization}", self.settings]
+        if SLOWDOWN > 1 and host is self.hosts[0]:
+            lines.append(f"timing: {{{TIMING}}}")
+        with open(host.directory / "cierzo/agentd.yaml", "a", encoding="utf-8") as file:
+            print(*lines, sep="\n", file=file)
+        self.start_agent(host)
 
     def start_agent(self, host):
         self.start_guard(host)
