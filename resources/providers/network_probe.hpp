@@ -34,6 +34,7 @@ struct NetworkFindings {
     std::string uplink_fault{};             // As NetworkState::fault.
     std::optional<bool> gateway_answers{};  // None if it was not probed.
     std::string name{}, gateway{};
+    std::optional<std::string> firewall{};  // As NetworkState::firewall; none if it was not probed.
   };
   std::map<std::string, Network> networks{};  // By NetworkConfig::key().
   // As Reachability::fault. A target that could not be probed has no entry.

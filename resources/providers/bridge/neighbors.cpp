@@ -19,6 +19,7 @@
 #include "resources/os/error.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/vlans.hpp"
+#include "resources/providers/bridge/frame_bytes.hpp"
 #include "resources/providers/bridge/packet_socket.hpp"
 #include "resources/providers/bridge/tap.hpp"
 
@@ -32,24 +33,6 @@ using std::chrono::steady_clock;
 constexpr auto attempt_time = 200ms;
 constexpr int queued_frames_max = 2000;  // More than a tap device holds.
 constexpr std::uint64_t icmp6 = 58, solicitation = 135, advertisement = 136;
-
-// Returns the number in network byte order.
-std::string bytes_of(std::uint64_t value, int count) {
-  std::string bytes;
-  while (count-- > 0) bytes += static_cast<char>(value >> 8 * count);
-  return bytes;
-}
-
-std::string bytes_of(const IpPrefix& address) {
-  return {address.bytes.begin(), address.bytes.begin() + address.bits() / 8};
-}
-
-std::uint64_t number_at(std::string_view bytes, std::size_t at, std::size_t count) {
-  std::uint64_t value = 0;
-  for (const char byte : bytes.substr(at, count))
-    value = value << 8 | static_cast<unsigned char>(byte);
-  return value;
-}
 
 std::string arp_request(std::uint64_t mac, std::uint32_t sender, const IpPrefix& target) {
   return std::string(ETH_ALEN, '\xff') + bytes_of(mac, 6) + bytes_of(ETH_P_ARP, 2) +
@@ -66,11 +49,7 @@ std::string neighbor_solicitation(std::uint64_t mac, const IpPrefix& target) {
                                 bytes_of(0x0001ff, 3) + last;
   std::string body = bytes_of(solicitation, 1) + bytes_of(0, 7) + bytes_of(target) +
                      bytes_of(0x0101, 2) + bytes_of(mac, 6);
-  std::uint64_t sum = body.size() + icmp6;
-  const std::string summed = addresses + body;
-  for (std::size_t at = 0; at < summed.size(); at += 2) sum += number_at(summed, at, 2);
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >> 16);
-  body.replace(2, 2, bytes_of(~sum, 2));
+  body.replace(2, 2, checksum_of(addresses + bytes_of(body.size(), 2) + bytes_of(icmp6, 2) + body));
   return bytes_of(0x3333ff, 3) + last + bytes_of(mac, 6) + bytes_of(ETH_P_IPV6, 2) +
          bytes_of(0x6000'0000, 4) + bytes_of(body.size(), 2) + bytes_of(icmp6, 1) +
          bytes_of(255, 1) + addresses + body;

@@ -21,25 +21,6 @@ namespace {
 // Former VMs add up. Forgetting all neighbors costs one broadcast for each present one.
 constexpr std::size_t remembered_neighbors_max = 4096;
 
-// True for a network card, and for an interface on top of others, such as a bond or a VLAN.
-bool is_physical(const std::string& interface) {
-  const std::string kind = interface_kind(interface);
-  return kind == "bond" || kind == "vlan" || kind == "vxlan" ||
-         has_interface_entry(interface, "device");
-}
-
-// Returns the ports that are not VMs. Containers have virtual ports, which would hide the failure
-// of a physical uplink, so those count only if there is no other.
-std::set<std::string> find_uplinks(const std::string& bridge) {
-  std::set<std::string> physical, others;
-  for (const auto& entry : try_list_directory("/sys/class/net/" + bridge + "/brif")) {
-    const std::string port = entry.filename();
-    if (!has_interface_entry(port, "tun_flags") && !port.starts_with(cloud_port_prefix))
-      (is_physical(port) ? physical : others).insert(port);
-  }
-  return physical.empty() ? others : physical;
-}
-
 bool forwards(const std::string& port) {
   return read_interface_number(port, "carrier") == 1 && is_forwarding(port);
 }
@@ -136,6 +117,8 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   };
   const std::vector<NetworkConfig> networks = networks_.list();
   NetworkFindings result;
+  for (auto& [key, fault] : firewall_.probe(networks))
+    result.networks[key].firewall = std::move(fault);
   NeighborRequests all;
   std::map<std::string, Neighbor> gateways;
   for (const NetworkConfig& network : networks) {

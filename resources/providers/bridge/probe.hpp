@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/providers/bridge/firewall_probe.hpp"
 #include "resources/providers/bridge/neighbors.hpp"
 #include "resources/providers/host_networks.hpp"
 #include "resources/providers/network_probe.hpp"
@@ -27,6 +28,7 @@ class BridgeProbe final : public NetworkProbe {
   const std::string state_directory_;
   // The physical uplinks that each bridge last had. A bridge that has never had one is routed.
   std::map<std::string, std::string> last_uplinks_;
+  FirewallProbe firewall_;
   NeighborProbe neighbors_;
   NeighborReplies last_replies_;
 };

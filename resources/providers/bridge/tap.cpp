@@ -5,7 +5,9 @@
 #include <linux/if_tun.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 
+#include "resources/filter/ruleset.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
@@ -14,8 +16,9 @@
 
 namespace cierzo::bridge {
 
-Tap open_tap() {
-  Tap tap{UniqueFd(::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)), "czp" + random_hex(8)};
+Tap open_tap(const char* prefix) {
+  Tap tap{UniqueFd(::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)),
+          prefix + random_hex(8)};
   ifreq request{};
   tap.name.copy(request.ifr_name, sizeof request.ifr_name - 1);
   request.ifr_flags = IFF_TAP | IFF_NO_PI;
@@ -29,9 +32,9 @@ Tap open_tap() {
   return tap;
 }
 
-Tap open_bridge_port(const std::string& bridge, int vlan) {
+Tap open_bridge_port(const std::string& bridge, int vlan, const char* prefix) {
   if (!is_linux_bridge(bridge)) refuse("the host has no Linux bridge " + bridge);
-  Tap tap = open_tap();
+  Tap tap = open_tap(prefix);
   if (vlan != 0) {
     attach_with_tag({tap.name, bridge, {}, vlan});
   } else {
@@ -41,6 +44,30 @@ Tap open_bridge_port(const std::string& bridge, int vlan) {
                 std::chrono::seconds(10), "cannot add a port to the bridge " + bridge);
   }
   return tap;
+}
+
+void set_mtu(const Tap& tap, int bytes) {
+  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ifreq request{};
+  tap.name.copy(request.ifr_name, sizeof request.ifr_name - 1);
+  request.ifr_mtu = bytes;
+  if (!socket || ::ioctl(socket.get(), SIOCSIFMTU, &request) != 0) refuse_errno(tap.name);
+}
+
+bool is_physical(const std::string& interface) {
+  const std::string kind = interface_kind(interface);
+  return kind == "bond" || kind == "vlan" || kind == "vxlan" ||
+         has_interface_entry(interface, "device");
+}
+
+std::set<std::string> find_uplinks(const std::string& bridge) {
+  std::set<std::string> physical, others;
+  for (const auto& entry : try_list_directory("/sys/class/net/" + bridge + "/brif")) {
+    const std::string port = entry.filename();
+    if (!has_interface_entry(port, "tun_flags") && !port.starts_with(cloud_port_prefix))
+      (is_physical(port) ? physical : others).insert(port);
+  }
+  return physical.empty() ? others : physical;
 }
 
 bool is_forwarding(const std::string& port) {

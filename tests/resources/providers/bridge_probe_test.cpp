@@ -5,6 +5,7 @@
 
 #include <thread>
 
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/vlans.hpp"
 #include "resources/providers/bridge/packet_socket.hpp"
@@ -27,6 +28,15 @@ const std::string bridge_with_router = R"(
   ip link set czg1-1 master br0 up
   ip route add local 10.0.0.1 dev router
 )";
+
+const std::string await_both_ports =
+    "while [ $(bridge link | grep -v czf | grep -c forwarding) != 2 ]; do sleep 0.05; done";
+
+// Returns the command that adds a table with a chain on the forward hook.
+std::string forward_chain(const std::string& family, const std::string& rules) {
+  return "nft 'table " + family + " wall { chain forward { type filter hook forward priority 0; " +
+         rules + "; }; }'\n";
+}
 
 class BridgeProbeTest : public testing::Test {
  protected:
@@ -53,6 +63,36 @@ class BridgeProbeTest : public testing::Test {
         .join();
     return found;
   }
+
+  // Runs `test` with a bridge that has an uplink, whose other end is the interface `other`. The
+  // argument of `test` probes for a firewall.
+  static void with_uplink(const std::string& cidr, const auto& test) {
+    std::thread([&] {
+      ASSERT_EQ(unshare(CLONE_NEWNET | CLONE_NEWNS), 0);
+      run(bridge_with_router + R"(
+        ip link add up0 type veth peer name other
+        ip link set other up
+        ip link set up0 master br0 up
+      )" + await_both_ports);
+      bridge::BridgeProbe probe(
+          HostNetworks(std::vector{NetworkConfig{"front", cidr, "br0", {}, {}}}));
+      test(
+          [&] { return probe.probe({}).networks.begin()->second.firewall.value_or("not probed"); });
+    }).join();
+  }
+
+  static void expect_working_remedy(const std::string& cidr, const std::string& firewall) {
+    SCOPED_TRACE(firewall);
+    with_uplink(cidr, [&](const auto& probe) {
+      EXPECT_EQ(probe(), "");
+      run(firewall);
+      const std::string fault = probe(), before = "(run on that host: ";
+      ASSERT_TRUE(fault.find(before) != fault.npos) << fault;
+      const std::size_t begin = fault.find(before) + before.size();
+      run(fault.substr(begin, fault.size() - begin - 1));
+      EXPECT_EQ(probe(), "") << fault;
+    });
+  }
 };
 
 TEST_F(BridgeProbeTest, ALocalGatewayDoesNotHideTheLossOfAPhysicalUplink) {
@@ -72,8 +112,7 @@ TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOth
 TEST_F(BridgeProbeTest, AGatewayThatIsAVmOfThisHostIsNoEvidenceAgainstOtherHosts) {
   const auto answers_behind = [](const std::string& port) {
     const std::string script =
-        "ip link set czg1-1 down; ip link set czg1-1 name " + port + " up\n" +
-        "while [ $(bridge link | grep -c forwarding) != 2 ]; do sleep 0.05; done";
+        "ip link set czg1-1 down; ip link set czg1-1 name " + port + " up\n" + await_both_ports;
     return probe_after("vxlan id 1 dstport 4789", script).gateway_answers;
   };
   EXPECT_EQ(answers_behind("switch0"), true);
@@ -124,7 +163,7 @@ TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddres
       while (bridge::receive_frame(other)) ++count;
       return count;
     };
-    run("while [ $(bridge link | grep -c forwarding) != 2 ]; do sleep 0.05; done");
+    run(await_both_ports);
     EXPECT_EQ(count_broadcasts(false), 2) << "the VM and the gateway are new";
     EXPECT_EQ(count_broadcasts(false), 0);
     EXPECT_EQ(count_broadcasts(true), 1);
@@ -132,6 +171,83 @@ TEST_F(BridgeProbeTest, OtherPortsSeeAProbeOnlyIfItSeeksAConflictOrANewMacAddres
     EXPECT_EQ(count_broadcasts(false), 2);
     EXPECT_EQ(count_broadcasts(false), 0);
   }).join();
+}
+
+TEST_F(BridgeProbeTest, AnIpFirewallThatSeesBridgedPacketsIsFoundAndItsRemedyWorks) {
+  if (!path_exists("/proc/sys/net/bridge")) GTEST_SKIP() << "br_netfilter is not loaded";
+  const std::string docker = forward_chain("ip", "policy drop");
+  const std::string ufw = forward_chain(
+      "ip", "policy drop; ct state established accept; icmp type echo-request accept");
+  const std::string firewalld = forward_chain("inet", "reject with icmpx type admin-prohibited");
+  const std::string for_one_bridge =
+      "sysctl -w net.bridge.bridge-nf-call-iptables=0\n"
+      "ip link set br0 type bridge nf_call_iptables 1\n";
+  for (const std::string& firewall : {docker, ufw, firewalld, for_one_bridge + docker,
+                                      docker + forward_chain("bridge", "policy drop")})
+    expect_working_remedy("10.0.0.0/24", firewall);
+  expect_working_remedy("fd00::/64", firewalld);
+  expect_working_remedy("", docker);
+}
+
+TEST_F(BridgeProbeTest, ABridgeFirewallIsFoundAndItsRemedyWorks) {
+  expect_working_remedy("10.0.0.0/24", forward_chain("bridge", "policy drop"));
+  expect_working_remedy("10.0.0.0/24", forward_chain("bridge", "ether type ip drop"));
+}
+
+TEST_F(BridgeProbeTest, AFirewallThatAdmitsClientsIsNoFault) {
+  for (const char* cidr : {"10.0.0.0/24", "fd00::/64"}) {
+    with_uplink(cidr, [](const auto& probe) {
+      for (const std::string& firewall :
+           {forward_chain("inet", "policy drop; iifname br0 oifname br0 accept"),
+            forward_chain("inet", "policy drop; ct state new tcp dport 80 accept"),
+            forward_chain("inet",
+                          "policy drop; ip daddr 10.0.0.0/24 accept; "
+                          "ip6 daddr fd00::/64 accept"),
+            forward_chain("bridge", "policy drop; ether type { arp, ip, ip6 } accept")}) {
+        run("nft flush ruleset\n" + firewall);
+        EXPECT_EQ(probe(), "") << firewall;
+      }
+    });
+  }
+}
+
+TEST_F(BridgeProbeTest, ABridgeIsNotProbedForAFirewallWithoutAnUplinkOrWhileStpBlocks) {
+  for (const char* change : {"ip link delete up0", "ip link set br0 type bridge stp_state 1"}) {
+    with_uplink("10.0.0.0/24", [&](const auto& probe) {
+      run(forward_chain("bridge", "policy drop") + change);
+      EXPECT_EQ(probe(), "not probed") << change;
+    });
+  }
+}
+
+TEST_F(BridgeProbeTest, TheFirewallProbeStaysOnTheHostAndLeavesTheBridgeAsItIs) {
+  with_uplink("10.0.0.0/24", [](const auto& probe) {
+    const std::string mac = file_text("/sys/class/net/br0/address");
+    const UniqueFd other = bridge::open_packet_socket(
+        "other", {BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 0), BPF_JUMP(BPF_JMP | BPF_JSET, 1, 1, 0),
+                  BPF_STMT(BPF_RET, 128), BPF_STMT(BPF_RET, 0)});
+    EXPECT_EQ(probe(), "");
+    EXPECT_FALSE(bridge::receive_frame(other)) << "a unicast frame has reached the switch";
+    EXPECT_EQ(file_text("/sys/class/net/br0/address"), mac);
+    run("ip link set up0 mtu 9000; ip link set czg1-1 mtu 9000");
+    EXPECT_EQ(file_text("/sys/class/net/br0/mtu"), "9000\n");
+  });
+}
+
+TEST_F(BridgeProbeTest, TheFirewallProbeSurvivesAFloodAndARecreatedBridge) {
+  with_uplink("10.0.0.0/24", [](const auto& probe) {
+    EXPECT_EQ(probe(), "");
+    const UniqueFd other = bridge::open_packet_socket("other", {BPF_STMT(BPF_RET, 0)});
+    const std::string broadcast = std::string(6, '\xff') + std::string(54, '\x08');
+    std::jthread flood([&](const std::stop_token& stop) {
+      while (!stop.stop_requested())
+        std::ignore = ::write(other.get(), broadcast.data(), broadcast.size());
+    });
+    for (int round = 0; round < 20; ++round) EXPECT_EQ(probe(), "");
+    flood.request_stop();
+    run("ip link delete br0; ip link add br0 up type bridge; ip link set up0 master br0");
+    EXPECT_EQ(probe(), "");
+  });
 }
 
 TEST(VlanTable, IsReadFromTheListingOfIproute2) {

@@ -15,7 +15,7 @@ RECREATE_BRIDGE = """\
 set -e
 mac=$(cat /sys/class/net/br0/address)
 address=$(ip -o -4 address show dev br0 | awk '{print $4}')
-up=$(ls /sys/class/net/br0/brif | grep -v ^czv)
+up=$(ls /sys/class/net/br0/brif | grep -v ^cz)
 ip link del br0
 ip link add br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0
 ip link set br0 address "$mac" up
