@@ -285,6 +285,8 @@ void describe(Table<NetworkState>& table) {
   table.add("gateway", &NetworkState::gateway);
   table.add("suspect", &NetworkState::suspect);
   table.add("name", &NetworkState::name);
+  table.add("firewall", &NetworkState::firewall);
+  table.add("forwards", &NetworkState::forwards);
 }
 
 void describe(Table<OriginalVm>& table) {

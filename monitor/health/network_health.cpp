@@ -16,6 +16,8 @@ constexpr Duration arp_interval = 5s;
 // How long a failure must last to be reported. That of the gateway exceeds arp_interval, so that
 // every host has noticed the failure of a router before one reports it.
 constexpr Duration uplink_timeout = 3s, address_timeout = 8s, gateway_timeout = 15s;
+// A firewall may drop everything for a moment while it is reloaded.
+constexpr Duration firewall_timeout = 3s;
 // The time for health checks to pass again after a fault, and for all ports of a switch to return.
 constexpr Duration recovery_time = 20s;
 
@@ -112,6 +114,8 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
       network.gateway_probed = network.gateway_has_answered = false;
     }
     network.uplink.add(found.uplink_fault, now);
+    network.firewall.add(found.firewall.value_or(""), now);
+    network.forwards = found.firewall == "";
     if (!sends_arp_) continue;
     network.gateway_probed = found.gateway_answers.has_value();
     network.gateway_has_answered = network.gateway_has_answered || found.gateway_answers == true;
@@ -134,6 +138,8 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
     NetworkState& state = states.emplace_back(NetworkState{cidr});
     state.name = network.name;
     if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
+    if (network.firewall.has_failed_for(firewall_timeout)) state.firewall = network.firewall.fault;
+    state.forwards = network.forwards;
     state.suspect = network.uplink.is_suspect(now) ||
                     (network.gateway_has_answered && network.gateway.is_suspect(now));
     // The other hosts need time to notice that a gateway on this host is back. (gateway_vm.hpp)

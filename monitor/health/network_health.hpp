@@ -59,8 +59,8 @@ class NetworkHealth {
     std::optional<Time> last_failure;
   };
   struct Network {
-    History uplink, gateway;
-    bool gateway_probed = false, gateway_has_answered = false;
+    History uplink, gateway, firewall;
+    bool gateway_probed = false, gateway_has_answered = false, forwards = false;
     std::string name, gateway_address;
   };
   struct Probed {

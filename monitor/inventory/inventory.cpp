@@ -113,17 +113,27 @@ std::vector<NetworkState> Inventory::network_states(HostId host,
   const Report* report = of(host);
   if (report == nullptr) return {};
   std::vector<NetworkState> states = report->network_states;
+  const auto find_online_host = [&](const NetworkState& state, auto works) -> const HostFacts* {
+    for (const HostFacts& other : hosts) {
+      const Report* its = other.state == HostState::online ? of(other.id) : nullptr;
+      const auto* same =
+          its ? find_by(its->network_states, &NetworkState::cidr, state.cidr) : nullptr;
+      if (same && same->fault.empty() && works(*same)) return &other;
+    }
+    return nullptr;
+  };
+  const auto reaches_gateway = [](const NetworkState& state) {
+    return state.gateway == GatewayState::answers && !state.suspect;
+  };
   for (NetworkState& state : states) {
-    if (!state.fault.empty() || state.gateway != GatewayState::silent) continue;
-    const auto works = [&](const NetworkState& its) {
-      return its == NetworkState{state.cidr, {}, GatewayState::answers, false, its.name};
-    };
-    const auto other = std::ranges::find_if(hosts, [&](const HostFacts& one) {
-      const Report* its = one.state == HostState::online ? of(one.id) : nullptr;
-      return its != nullptr && std::ranges::any_of(its->network_states, works);
-    });
-    if (other == hosts.end()) continue;
-    state.fault = "the gateway of " + state.cidr + " answers " + other->name + " but not this host";
+    if (state.fault.empty() && state.gateway == GatewayState::silent) {
+      if (const HostFacts* other = find_online_host(state, reaches_gateway))
+        state.fault =
+            "the gateway of " + state.cidr + " answers " + other->name + " but not this host";
+    }
+    if (state.fault.empty() && !state.firewall.empty() &&
+        find_online_host(state, std::mem_fn(&NetworkState::forwards)))
+      state.fault = state.firewall;
   }
   return states;
 }

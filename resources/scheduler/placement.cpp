@@ -91,6 +91,8 @@ std::string uplink_problem(const PlacementRequest& request, const HostView& host
   const NetworkState& state = network_state(host, *request.instance);
   // A VM may restart where it was, so that a fault of all hosts does not keep it down.
   if (request.home == host.id && !request.live_from) return {};
+  // A firewall may admit more than its probe shows, so it never keeps a VM down.
+  if (state.fault == state.firewall && !request.live_from) return {};
   if (!state.fault.empty()) return "has a network fault: " + state.fault;
   // All other hosts are suspect for as long as they miss this very VM.
   if (request.live_from && is_cut_off_gateway(*request.live_from, *request.instance)) return {};

@@ -21,6 +21,7 @@ class NetworkHealthTest : public testing::Test {
       if (!request) continue;
       NetworkFindings result{{{cidr_, {uplink_}}}};
       if (request->sends_arp) result = {{{cidr_, {uplink_, gateway_}}}, {{vm_, address_}}};
+      result.networks[cidr_].firewall = firewall_;
       rounds_ += request->sends_arp;
       for (const ProbeTarget& target : request->targets) broadcasts_ += target.seeks_conflicts;
       health_.take(result, now_);
@@ -35,6 +36,7 @@ class NetworkHealthTest : public testing::Test {
   Time now_ = 1h;
   std::string uplink_, address_;
   std::optional<bool> gateway_ = true;
+  std::optional<std::string> firewall_;
   bool check_fails_ = false;
   int rounds_ = 0, broadcasts_ = 0;
 };
@@ -150,6 +152,37 @@ TEST_F(NetworkHealthTest, AGatewayThatNeverAnsweredDoesNotSuspendRepairs) {
   gateway_ = false;
   run(60s);
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::silent, true}));
+}
+
+TEST_F(NetworkHealthTest, AFirewallIsReportedOnlyIfItLastsAndSuspendsNoRepairs) {
+  firewall_ = "drops";
+  run(4s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers})) << "it may be a reload";
+  run(2s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false, "", "drops"}));
+  firewall_ = "";
+  run(2s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false, "", "", true}));
+}
+
+TEST(NetworkStates, AFirewallIsAFaultOnlyIfAnotherOnlineHostForwards) {
+  const auto fault_if_other_has = [](const NetworkState& other, HostState state) {
+    std::vector<HostFacts> hosts(2);
+    Inventory inventory;
+    for (std::uint32_t id : {1U, 2U}) {
+      Report report;
+      hosts[id - 1].id = report.host = HostId{id};
+      hosts[id - 1].state = id == 1 ? HostState::online : state;
+      report.network_states = {id == 1 ? NetworkState{.cidr = "lan", .firewall = "drops"} : other};
+      inventory.take(report, {});
+    }
+    return inventory.network_states(HostId{1}, hosts).at(0).fault;
+  };
+  EXPECT_EQ(fault_if_other_has({.cidr = "lan", .forwards = true}, HostState::online), "drops");
+  EXPECT_EQ(fault_if_other_has({.cidr = "lan", .forwards = true}, HostState::lost), "");
+  EXPECT_EQ(fault_if_other_has({.cidr = "dmz", .forwards = true}, HostState::online), "");
+  EXPECT_EQ(fault_if_other_has({.cidr = "lan", .firewall = "drops"}, HostState::online), "");
+  EXPECT_EQ(fault_if_other_has({.cidr = "lan"}, HostState::online), "") << "it was not probed";
 }
 
 TEST(NetworkStates, ASilentGatewayIsAFaultOnlyIfItAnswersAnotherHost) {

@@ -225,6 +225,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
 }
 
 std::string describe_network(const NetworkState& state) {
+  if (!state.firewall.empty() && state.client_fault() == state.firewall) return state.firewall;
   if (!state.fault.empty()) return state.fault + ", so it gets no new VMs in " + state.cidr;
   // A gateway that has never answered any host may not exist, and then nobody depends on it.
   const bool was_lost = state.gateway == GatewayState::silent && state.suspect;

@@ -90,12 +90,15 @@ const NetworkState& state_of_network(const std::vector<NetworkState>& states,
                                      const std::vector<Interface>& interfaces) {
   static const NetworkState without_fault;
   // Placement asks for every pair of a VM and a host, and faults are rare.
-  const auto is_fine = [](const NetworkState& one) { return one.fault.empty() && !one.suspect; };
+  const auto is_fine = [](const NetworkState& state) {
+    return state.client_fault().empty() && !state.suspect;
+  };
   if (std::ranges::all_of(states, is_fine)) return without_fault;
   const NetworkState* worst = narrowest_network(states, address, &NetworkState::cidr);
   if (!worst) worst = &without_fault;
   const auto consider = [&](const NetworkState* state) {
-    if (state && worst->fault.empty() && !is_fine(*state)) worst = state;
+    if (!state || is_fine(*state) || !worst->fault.empty()) return;
+    if (!state->fault.empty() || !worst->suspect) worst = state;
   };
   for (const Interface& one : interfaces) {
     if (!one.network.empty()) consider(find_by(states, &NetworkState::name, one.network));

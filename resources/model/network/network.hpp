@@ -95,7 +95,14 @@ struct NetworkState {
   // A probe has failed recently, so failing health checks may be the network's fault.
   bool suspect = false;
   std::string name{};
+  // Says that a firewall of the host drops bridged packets, and what to do. The leader makes it
+  // the `fault` only if another host `forwards` them, because no VM could go anywhere otherwise.
+  std::string firewall{};
+  bool forwards = false;  // The last probe for such a firewall has passed.
   bool operator==(const NetworkState&) const = default;
+
+  // Returns why clients would not reach a VM on the host; empty if nothing is known.
+  [[nodiscard]] const std::string& client_fault() const { return fault.empty() ? firewall : fault; }
 };
 
 // The result of a host's probes of one of its VMs. It is empty if nothing is wrong.

@@ -481,6 +481,10 @@ class Scenario {
       } else if (name == "uplink")
         host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
                                 GatewayState::not_probed, value != "up"}};
+      else if (name == "firewall")
+        host.network_states = {{.cidr = "10.0.0.0/8",
+                                .fault = value == "fault" ? "a firewall drops packets" : "",
+                                .firewall = "a firewall drops packets"}};
       else if (name == "cdrom")
         host.requirements[{Requirement::Kind::file, "/srv/a.iso"}] = {
             value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,

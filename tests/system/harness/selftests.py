@@ -56,15 +56,15 @@ def remains(cluster):
 
 
 @contextlib.contextmanager
-def docker_firewall(host):
-    """Makes the host drop bridged IP packets, as Docker does."""
+def recorder_firewall(host):
+    """Makes the host drop the bridged packets of the self-test's client, but not those of its own probes."""
     host.run("sysctl", "net.bridge.bridge-nf-call-iptables=1")
-    host.run("nft", "add table ip docker; "
-             "add chain ip docker forward { type filter hook forward priority 0; policy drop; }")
+    host.run("nft", "add table ip wall; add chain ip wall forward { type filter hook forward priority 0; }; "
+             "add rule ip wall forward tcp dport 7000 drop")
     try:
         yield
     finally:
-        host.run("nft", "delete table ip docker")
+        host.run("nft", "delete table ip wall")
 
 
 @contextlib.contextmanager

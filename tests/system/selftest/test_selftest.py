@@ -10,7 +10,7 @@ import pytest
 from harness import backups, enclosure, samples
 from harness.joined import JoinedCluster
 from harness.replication import Instance
-from harness.selftests import (SECONDS, begin, docker_firewall, remains, report_of, selftest, steps,
+from harness.selftests import (SECONDS, begin, recorder_firewall, remains, report_of, selftest, steps,
                                without_arrival_repair)
 from harness.webhook import webhook
 from harness.writers import recorder_images, recorder_manifest
@@ -65,7 +65,7 @@ def test_healthy_hosts_pass_every_step(cluster):
 
 
 def test_a_host_that_drops_bridged_packets_is_named(cluster):
-    with production_is_undisturbed(cluster), docker_firewall(cluster.host(2)):
+    with production_is_undisturbed(cluster), recorder_firewall(cluster.host(2)):
         report = selftest(cluster)
     assert steps(report, "failed") == ["node2 network"] and report["lost_writes"] == 0
     assert "a firewall on node2" in json.dumps(report) and "node3 rollback" in steps(report, "passed")
@@ -84,7 +84,7 @@ def test_a_host_on_which_an_arriving_vm_loses_its_disk_is_named(cluster):
 def test_an_upgraded_host_stays_drained_until_it_passes(cluster):
     first, third = cluster.host(1), cluster.host(3)
     upgrade = "host upgrade node3 --reboot never --selftest"
-    with docker_firewall(third):
+    with recorder_firewall(third):
         failed = samples.expect_failure(cluster, first, *upgrade.split(), "--yes", seconds=SECONDS)
     assert "the self-test of node3 has failed: network on node3" in failed.errors
     assert f"agentctl {upgrade}" in failed.errors

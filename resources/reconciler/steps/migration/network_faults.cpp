@@ -72,9 +72,10 @@ const Instance* find_suspect(Context& ctx, const Subject& s, bool is_from_host) 
 std::string describe_network_fault(const ClusterState& cluster, const StateIndex& index,
                                    const Instance& instance, const Observed& vm) {
   const HostId host = bridging_host(cluster, vm);
-  if (const std::string& fault = network_on_host(index, instance, host).fault; !fault.empty()) {
+  const NetworkState& network = network_on_host(index, instance, host);
+  if (const std::string& fault = network.client_fault(); !fault.empty()) {
     return "unreachable for clients: on " + index.host_name(host) + ", " + fault +
-           ". Repair the network of that host";
+           (fault == network.firewall ? "" : ". Repair the network of that host");
   }
   if (const std::string fault = describe_interface_fault(cluster, instance, vm); !fault.empty())
     return "unreachable for clients: " + fault;
@@ -82,6 +83,10 @@ std::string describe_network_fault(const ClusterState& cluster, const StateIndex
   if (probed.fault.empty() || probed.address != instance.address) return {};
   if (probed.booting && cluster.now - vm.since < instance.timeouts.boot) return {};
   return "unreachable for clients: " + probed.fault;
+}
+
+const std::string& client_fault_on(const StateIndex& index, const Instance& instance, HostId host) {
+  return network_on_host(index, instance, host).client_fault();
 }
 
 bool has_lost_uplink(const Context& ctx, const Subject& s) {

@@ -13,6 +13,10 @@ namespace cierzo::reconciler {
                                                  const StateIndex& index, const Instance& instance,
                                                  const Observed& vm);
 
+// Returns why clients would not reach the instance on that host; empty when no fault is known.
+[[nodiscard]] const std::string& client_fault_on(const StateIndex& index, const Instance& instance,
+                                                 HostId host);
+
 // True when the host of the instance's VM has lost its network.
 [[nodiscard]] bool has_lost_uplink(const Context& ctx, const Subject& s);
 
