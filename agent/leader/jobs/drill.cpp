@@ -7,6 +7,7 @@
 #include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/leader/recovery_row.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 
 namespace cierzo {
 namespace {
@@ -88,6 +89,10 @@ class DrillJobs final : public JobKind {
       } else if (vm && to_string(vm->incarnation) == drilled.incarnation()) {
         ++alive;
         if (vm->is_up()) seen_.answered.insert(name);
+      } else if (vm && !reconciler::client_fault_on(index, *instance, vm->host).empty()) {
+        // Waiting could hide it, because the VM may be live-migrated to another host.
+        one = {Stage::failed,
+               "is " + reconciler::describe_network_fault(cluster, index, *instance, *vm)};
       } else {
         const bool will_answer =
             instance->access != GuestAccess::none || seen_.answered.contains(name);

@@ -7,6 +7,7 @@
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/storage/damage.hpp"
 #include "resources/storage/promotion.hpp"
@@ -48,11 +49,8 @@ DrillDestination find_drill_replica(Context& ctx, const Subject& s) {
   const HostView& host = *one->host;
   std::string why =
       host.is_drained_for(s.instance) ? describe_drain(host) : why_cannot_start(ctx, s, host);
-  // A real failover has no choice, and ignores these two.
+  // A real failover has no choice, and ignores this.
   if (why.empty()) why = ctx.ledger().affinity().describe_violated_rule(s.instance, host.id);
-  if (!state_of_network(host.network_states, s.instance.address, s.instance.interfaces)
-           .fault.empty())
-    why = "has a network fault";
   if (!why.empty()) return {"its replica is on " + host.name + ", which " + why};
   return {{}, &host};
 }
@@ -76,6 +74,9 @@ DrillDestination find_drill_destination(Context& ctx, const Subject& s) {
   if (!next.host) return next;
   if (failed_start(s.copies.tried, next.host->id))
     return {"its last start on " + next.host->name + " failed"};
+  if (const std::string& fault = client_fault_on(ctx.index, s.instance, next.host->id);
+      !fault.empty())
+    return {"it would start on " + next.host->name + ", which has a network fault: " + fault};
   if (next.host->degraded) return {"it would start on the degraded host " + next.host->name};
   return next;
 }
