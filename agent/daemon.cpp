@@ -48,6 +48,7 @@
 #include "resources/os/link_speed.hpp"
 #include "resources/os/memory_protection.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/providers/bridge/firewall_probe.hpp"
 #include "resources/providers/ec2/driver.hpp"
 #include "resources/providers/libvirt/factory.hpp"
 #include "resources/providers/openstack/driver.hpp"
@@ -161,8 +162,9 @@ class Daemon final : private PeerNetwork, private AgentProcess {
         backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
         chains_(executor_, *this, *drivers_->backup, config.state + "/backup"),
         doctor_(executor_, *this,
-                doctor::make_host_probes(config, networks_, tunnel_config(config).address,
-                                         resolve_address),
+                doctor::make_host_probes(
+                    config, networks_, tunnel_config(config).address, resolve_address,
+                    [](const auto& all) { return bridge::FirewallProbe().probe(all); }),
                 cierzo::random_id()),
         tasks_(executor_, *this, std::bind_front(&Daemon::perform_task, this, config)),
         server_(std::make_unique<api::Server>(io, config.socket, logins_.access,

@@ -212,7 +212,9 @@ void inspect_links(HostId self, const Question& question, Facts& facts) {
   }
 }
 
-void inspect_bridges(const HostNetworks& networks, const Question&, Facts& facts) {
+void inspect_bridges(const HostNetworks& networks, const FirewallSearch& find_firewalls,
+                     const Question&, Facts& facts) {
+  const std::map<std::string, std::string> firewalls = find_firewalls(networks.list());
   for (const NetworkConfig& network : networks.list()) {
     GuestNetwork& row = *facts.add_networks();
     row.set_name(network.name);
@@ -220,6 +222,7 @@ void inspect_bridges(const HostNetworks& networks, const Question&, Facts& facts
     row.set_gateway(network.gateway);
     api::append(*row.mutable_dns(), network.dns);
     row.set_bridge(network.bridge);
+    if (const std::string* fault = find_value(firewalls, network.key())) row.set_firewall(*fault);
     if (!is_interface(network.bridge)) continue;
     const std::filesystem::path directory = interface_directory(network.bridge);
     row.set_mtu(static_cast<std::uint32_t>(read_mtu(network.bridge)));

@@ -3,6 +3,7 @@
 #pragma once
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,10 @@ namespace cierzo::doctor {
 // Replaces the DNS name in an agent's address. The result is empty if that fails.
 using Resolver = std::function<std::string(const std::string&)>;
 
+// Returns NetworkState::firewall by NetworkConfig::key(), for the networks that it could probe.
+using FirewallSearch =
+    std::function<std::map<std::string, std::string>(const std::vector<NetworkConfig>&)>;
+
 // Listens on the highest free port of the range, unless it is the only free one. Nothing is ever
 // accepted or read: the kernel completes the connections and acknowledges their data.
 [[nodiscard]] UniqueFd listen_on_data_port(const std::string& address,
@@ -27,7 +32,8 @@ using Resolver = std::function<std::string(const std::string&)>;
 void probe_paths(HostId self, const Resolver& resolve, const Question& question, Facts& facts);
 
 void inspect_links(HostId self, const Question& question, Facts& facts);
-void inspect_bridges(const HostNetworks& networks, const Question&, Facts& facts);
+void inspect_bridges(const HostNetworks& networks, const FirewallSearch& find_firewalls,
+                     const Question&, Facts& facts);
 void probe_dns_servers(const HostNetworks& networks, const Question&, Facts& facts);
 
 // Returns the stalls of an interface and of those below it. `directory` is in /sys/class/net. The

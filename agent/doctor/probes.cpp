@@ -109,13 +109,14 @@ void read_clock_state(const Question&, Facts& facts) {
 }  // namespace
 
 HostProbes make_host_probes(const Config& config, const HostNetworks& networks,
-                            const std::string& data_address, const Resolver& resolve) {
+                            const std::string& data_address, const Resolver& resolve,
+                            const FirewallSearch& find_firewalls) {
   constexpr auto measure = Question::MEASURE;
   return {
       std::bind_front(listen_on_data_port, data_address, config.replication),
       {{measure, "ports", std::bind_front(probe_paths, config.self, resolve)},
        {measure, "links", std::bind_front(inspect_links, config.self)},
-       {measure, "bridges", std::bind_front(inspect_bridges, networks)},
+       {measure, "bridges", std::bind_front(inspect_bridges, networks, find_firewalls)},
        {measure, "dns", std::bind_front(probe_dns_servers, networks)},
        {measure, "sync", std::bind_front(measure_syncs, config.state)},
        {measure, "space", std::bind_front(measure_space, std::vector{config.state, config.images})},

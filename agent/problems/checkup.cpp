@@ -374,6 +374,11 @@ void check_bridges(const Checkup& checkup, const Findings& found) {
         found.warn(*host, bridge + " has no uplink to the other hosts",
                    "unless the network is routed, add a network card to the bridge");
       }
+      if (!network.firewall().empty()) {
+        found.error(*host, network.firewall(),
+                    "to keep the fix after a reboot, see \"A firewall drops bridged packets\" in "
+                    "docs/troubleshooting.md");
+      }
       for (const doctor::Stall& stall : network.stalls()) {
         if (stall.interface() != network.bridge() || !outlasts_failover(checkup, stall)) continue;
         const auto [text, hint] = explain_stall(stall);

@@ -25,7 +25,13 @@ problems::Checkup assemble_checkup(const Call& call, const doctor::Service::Answ
     host.platform = report->platform;
     host.shortages = report->space_shortages;
     host.certificate_problem = report->certificate_problem;
-    for (const NetworkState& state : leader->network_states(id, all)) {
+    for (NetworkState state : leader->network_states(id, all)) {
+      // The checkup's own probe is newer than the report, but STP can block its new ports.
+      auto* probed =
+          find_by(*host.facts.mutable_networks(), &doctor::GuestNetwork::name, state.name);
+      if (probed && !probed->has_firewall()) probed->set_firewall(state.firewall);
+      if (state.fault == state.firewall) state.fault.clear();
+      state.firewall.clear();
       if (std::string fault = describe_network(state); !fault.empty())
         host.network_faults.push_back(std::move(fault));
     }
