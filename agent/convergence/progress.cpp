@@ -156,6 +156,11 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     is_quarantined_ = true;
     failure_ = resource.name() + " is quarantined: " + resource.quarantine();
   }
+  for (const api::InstanceRow& instance : resource.instances()) {
+    if (instance.state() == api::InstanceState::rescue && has_goal(resource, goal) &&
+        elapsed >= failure_timeout)
+      failure_ = instance.name() + " is in rescue: " + instance.reason();
+  }
   const bool has_failed = resource.state() == api::ResourceState::failed;
   const bool has_stopped =
       std::ranges::any_of(resource.instances(), [](const api::InstanceRow& instance) {

@@ -119,6 +119,8 @@ std::string state_of(const api::InstanceRow& instance) {
 
 std::string state_phrase(const api::InstanceRow& instance, bool many) {
   if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
+  if (instance.state() == api::InstanceState::rescue)
+    return many ? " are in rescue" : " is in rescue";
   return (many ? " are " : " is ") + state_of(instance);
 }
 
@@ -422,7 +424,9 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
     return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  if (code == ReasonCode::resize_blocked || code == ReasonCode::out_of_space) return true;
+  if (code == ReasonCode::resize_blocked || code == ReasonCode::out_of_space ||
+      code == ReasonCode::rescue)
+    return true;
   if (code == ReasonCode::cloud_error || code == ReasonCode::guest_unresponsive ||
       code == ReasonCode::health_check_unknown) {
     return true;

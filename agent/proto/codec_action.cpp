@@ -32,6 +32,7 @@ void describe(Table<VmSpec>& table) {
   table.add("vcpus_max", &VmSpec::vcpus_max);
   table.add("disk_sizes", &VmSpec::disk_sizes);
   table.add("cdrom_drives", &VmSpec::cdrom_drives, not_negative);
+  table.add("rescue_cd", &VmSpec::rescue_cd);
 }
 
 void describe(Table<Requirement>& table) {

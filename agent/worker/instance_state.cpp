@@ -91,10 +91,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
              (std::holds_alternative<RestoreDisk>(action.work) || is_promotion(action.work) ||
               std::holds_alternative<RollBackDisk>(action.work))) {
     // Failures on the replaced disk must not count against the restored one.
-    restarts.clear();
-    resets = early_ends = 0;
-    start = hangs = Failure{};
-    disk_unfit = crashed = false;
+    forget_disk_failures();
   } else if (outcome.ok() && std::holds_alternative<RemoveDisk>(action.work)) {
     // The host was not at fault, so it is not avoided.
     if (std::exchange(disk_unfit, false)) start = Failure{};
@@ -121,9 +118,21 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
   }
 }
 
+void LocalInstance::forget_disk_failures() {
+  restarts.clear();
+  resets = early_ends = 0;
+  start = hangs = Failure{};
+  disk_unfit = crashed = false;
+}
+
 // The planner backs off after failed starts. The first early end is not counted, so that a VM that
 // crashes once is restarted immediately.
 void LocalInstance::note_vm_end(Time now) {
+  // A reboot or a power-off is the usual end of a rescue, and the disk has been repaired by then.
+  if (vm && !vm->metadata.spec.rescue_cd.empty()) {
+    started.reset();
+    return forget_disk_failures();
+  }
   crashed = vm && vm->arrival == Arrival::no && !expects_end;
   if (!started) return;
   const Duration lived = now - *started;

@@ -29,6 +29,8 @@ struct LocalInstance {
   void note_outcome(const Action& action, const Outcome& outcome, Time now);
   // Counts the end of the VM as a failed start if it ends early repeatedly.
   void note_vm_end(Time now);
+  // Clears the failures that count against the disk, once that has been replaced or repaired.
+  void forget_disk_failures();
   // Updates the restart counters from the guest monitor.
   void note_health();
   // Clears the count of hangs once the guest has answered for long enough.

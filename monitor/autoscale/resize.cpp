@@ -8,6 +8,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/scaling.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -106,6 +107,15 @@ void grow_in_cloud(const ClusterState& cluster, std::size_t index, const RoleNam
   }
 }
 
+bool has_rescue(const ClusterState& cluster, const DesiredResource& desired, const RoleName& role) {
+  const StateIndex index(cluster);
+  return std::ranges::any_of(desired.instances, [&](const Instance& instance) {
+    const Observed* vm = index.may_run(instance.name);
+    return std::ranges::count(instance.roles, role) > 0 &&
+           ((vm && vm->is_in_rescue()) || find_rescue_request(cluster, instance.name));
+  });
+}
+
 }  // namespace
 
 Resized resize_role(const ClusterState& cluster, const ResourceName& resource, const RoleName& role,
@@ -118,6 +128,8 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     if (recommended > current) best.limit = "the cluster is in maintenance";
     return best;
   }
+  // A VM in rescue does not serve, so a scale-in would remove it first.
+  if (recommended < current && has_rescue(cluster, *desired, role)) return best;
   Loads loads = loads_of(cluster, resource);
   if (recommended < current) rank_unready_last(cluster, index, role, loads);
   const CloudRanks borrowed = cloud_instances(cluster, resource);

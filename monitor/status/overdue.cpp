@@ -25,7 +25,7 @@ bool is_orderly_wait(ReasonCode code) {
   return code == ReasonCode::concurrency_limit || code == ReasonCode::capacity_reserved ||
          code == ReasonCode::draining || code == ReasonCode::replica_sync ||
          code == ReasonCode::boot_grace_period || code == ReasonCode::cloud_launch ||
-         code == ReasonCode::quarantined;
+         code == ReasonCode::quarantined || code == ReasonCode::rescue;
 }
 
 // A dependency that a user has stopped never becomes ready, so it explains no wait.

@@ -14,6 +14,7 @@
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/instances/growth.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/hung_guest.hpp"
@@ -270,6 +271,8 @@ class Reporter {
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
       if (copy->left_frozen && !stop) add_frozen_guest(status);
     }
+    if (copy) status.rescue_cd = copy->spec.rescue_cd;
+    if (status.state == InstanceState::rescue) add_rescue(status);
     if (copy && copy->process_hangs && !reconciler::waits_for_ceph(index_, *copy))
       add_hung_process(status);
     if (copy && copy->disk_closed) add_closed_disk(status);
@@ -353,6 +356,16 @@ class Reporter {
     status.health = Health::failing;
     Reason reason{ReasonCode::network_fault, std::move(fault)};
     append(reason, status.reason);
+    status.reason = std::move(reason);
+  }
+
+  // The reason of a blocked evacuation has the advice already.
+  void add_rescue(InstanceStatus& status) const {
+    const bool has_advice = leaving_.contains(status.name.value);
+    Reason reason{ReasonCode::rescue,
+                  "booted from " + status.rescue_cd + "; no scripts, health checks or updates run"};
+    append(reason, status.reason);
+    if (!has_advice) reason.text += ". " + rescue_advice(status.name);
     status.reason = std::move(reason);
   }
 
@@ -444,6 +457,7 @@ class Reporter {
     const DesiredDigests& wanted = desired.wanted[which];
     if (cluster_.desired_state_of(desired, instance.name) != Ensure::running)
       return InstanceState::stopping;
+    if (copy.is_in_rescue()) return InstanceState::rescue;
     if (is_taken_down(copy) && cluster_.find_request(instance.name, InstanceRequest::Kind::restart))
       return InstanceState::draining;
     if (!copy.takes_commands()) {
@@ -595,7 +609,9 @@ class Reporter {
     }
     std::size_t serving = 0, stopped = 0, wrong = 0, unknown = 0, unfinished = 0, impaired = 0;
     for (const InstanceStatus& instance : status.instances) {
-      if (lacks_replica(instance) || cannot_grow(instance)) ++impaired;
+      if (lacks_replica(instance) || cannot_grow(instance) ||
+          instance.state == InstanceState::rescue)
+        ++impaired;
       const bool is_unchecked =
           instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
       // A released VM on a lost host is probably down, and must raise that alert.

@@ -20,6 +20,7 @@ enum class InstanceState {
   booting,
   configuring,
   running,
+  rescue,  // Its VM runs from a rescue CD.
   draining,
   paused,
   stopping,
@@ -34,9 +35,9 @@ enum class InstanceState {
 enum class ResourceState { running, converging, degraded, stopped, failed };
 
 // The enumerators' names in their order. They are also the words in JSON and in metrics.
-inline constexpr std::array instance_state_names = {"absent",  "starting", "booting", "configuring",
-                                                    "running", "draining", "paused",  "stopping",
-                                                    "stopped", "failed",   "unknown"};
+inline constexpr std::array instance_state_names = {
+    "absent",   "starting", "booting",  "configuring", "running", "rescue",
+    "draining", "paused",   "stopping", "stopped",     "failed",  "unknown"};
 inline constexpr std::array resource_state_names = {"running", "converging", "degraded", "stopped",
                                                     "failed"};
 inline constexpr std::array health_names = {"unknown", "passing", "failing", "flapping"};
@@ -78,6 +79,7 @@ struct InstanceStatus {
   bool is_overdue = false;                 // See overdue.hpp.
   bool is_empty_after_failover = false;
   std::optional<HostId> bound_to{};  // While it has no VM: the host that it needs for its disk.
+  std::string rescue_cd{};           // VmSpec::rescue_cd of its VM.
 };
 
 // The size of a role that has several slots or does not use all of its slots.

@@ -14,6 +14,7 @@
 #include "resources/domain_xml/devices/live_changes.hpp"
 #include "resources/domain_xml/devices/padding.hpp"
 #include "resources/domain_xml/devices/platform.hpp"
+#include "resources/domain_xml/devices/rescue.hpp"
 #include "resources/domain_xml/devices/tuning.hpp"
 #include "resources/domain_xml/devices/vmware_scsi.hpp"
 #include "resources/domain_xml/devices/windows.hpp"
@@ -443,6 +444,7 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "vcpus", std::to_string(metadata.spec.vcpus));
   if (metadata.spec.access == GuestAccess::ssh) set_attribute(node, "ssh", "yes");
   if (metadata.spec.access == GuestAccess::none) set_attribute(node, "commands", "no");
+  if (!metadata.spec.rescue_cd.empty()) set_attribute(node, "rescue_cd", metadata.spec.rescue_cd);
   if (metadata.standby) set_attribute(node, "standby", "yes");
   if (metadata.booted) set_attribute(node, "booted", "yes");
   set_attribute(node, "on_isolation",
@@ -547,6 +549,8 @@ std::string domain_xml(const DomainInput& input) {
   name_taps(devices, input);
   leave_tagged_ports_detached(devices, input);
   set_guest_agent(devices);
+  if (!input.instance.spec.rescue_cd.empty())
+    boot_once_from_cd(domain, input.cdroms.empty() ? "" : input.cdroms.back());
   if (input.instance.timeouts.hang != Duration::zero()) add_panic_device(domain, devices);
   set_watchdog(devices, input.instance.watchdog);
   set_console(devices, input.console_log);
@@ -604,6 +608,7 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
                    node.attribute("vcpus").as_int(), metadata.disk};
   if (has_value(node, "ssh", "yes")) metadata.spec.access = GuestAccess::ssh;
   if (has_value(node, "commands", "no")) metadata.spec.access = GuestAccess::none;
+  metadata.spec.rescue_cd = value_of(node, "rescue_cd");
   metadata.standby = has_value(node, "standby", "yes");
   metadata.booted = has_value(node, "booted", "yes");
   metadata.new_disk = has_value(node, "new_disk", "yes");

@@ -45,7 +45,7 @@ bool guest_agent_connected(const std::string& xml) {
       return !has_value(target, "state", "disconnected");
     }
   }
-  return true;
+  return !devices;
 }
 
 }  // namespace cierzo

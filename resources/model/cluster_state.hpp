@@ -123,10 +123,11 @@ struct InstanceRequest {
   Kind kind = Kind::start;
   std::string id{}, user{};
   HostId to{};         // The host to start on or to migrate to. Zero lets the scheduler choose.
-  bool force = false;  // A stop destroys the VM at once.
+  bool force = false;  // A stop or a restart destroys the VM at once.
   HostId from{};       // For a migration and a drill: the host to leave.
-  int failures = 0;    // For a migration: the count of Leave::failure before the request.
+  int failures = 0;    // For a migration or a rescue: the failed attempts before its own.
   std::string vm{};    // For a drill: the incarnation to kill, as text. Empty kills none.
+  std::string rescue_cd{};  // For a restart: the ISO image to boot from once. May be empty.
 };
 
 // An outage in which the cluster lost quorum, such as a power cut. The missing hosts have not been

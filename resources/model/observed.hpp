@@ -178,6 +178,7 @@ struct Observed {
   LostFiles lost_files{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
+  [[nodiscard]] bool is_in_rescue() const { return !spec.rescue_cd.empty(); }
   [[nodiscard]] bool is_up() const { return readiness >= Readiness::up; }
 };
 

@@ -63,6 +63,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::boot_grace_period, "boot_grace_period"},
     {ReasonCode::kept_after_recovery, "kept_after_recovery"},
     {ReasonCode::quarantined, "quarantined"},
+    {ReasonCode::rescue, "rescue"},
     {ReasonCode::affinity_violated, "affinity_violated"},
     {ReasonCode::outdated, "outdated"},
     {ReasonCode::new_disk, "new_disk"},

@@ -77,6 +77,7 @@ enum class ReasonCode {
   kept_after_recovery,
   // Its resource has triggered a bug, or the leader is in safe mode. (rule 31: quarantine)
   quarantined,
+  rescue,  // The VM has booted from a rescue CD.
   affinity_violated,  // The VM runs on a host that one of its rules excludes.
 
   // Remarks on a VM that runs.

@@ -35,12 +35,15 @@ struct VmSpec {
   // The drives for `cdrom`. A VM keeps those that it was started with, and an empty one does no
   // harm, so this member is not compared.
   int cdrom_drives = 0;
+  // The ISO image from which the VM has booted for a rescue. It is empty in a declared spec.
+  std::string rescue_cd{};
 
   [[nodiscard]] bool is_known() const { return !image.empty(); }
   bool operator==(const VmSpec& other) const {
     const auto compared = [](const VmSpec& spec) {
       return std::tie(spec.image, spec.memory_kib, spec.vcpus, spec.disk, spec.access,
-                      spec.settings, spec.memory_max_kib, spec.vcpus_max, spec.disk_sizes);
+                      spec.settings, spec.memory_max_kib, spec.vcpus_max, spec.disk_sizes,
+                      spec.rescue_cd);
     };
     return compared(*this) == compared(other);
   }

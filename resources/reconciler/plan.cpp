@@ -11,6 +11,7 @@
 #include "resources/reconciler/context.hpp"
 #include "resources/reconciler/instances/growth.hpp"
 #include "resources/reconciler/instances/requests.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/replication/failover.hpp"
@@ -68,7 +69,7 @@ struct Steps {
   Evacuation evacuation{ctx, images, migrations, update, evacuating};
 };
 
-// The situations of an instance, as bits. An instance is in exactly one of the first seven.
+// The situations of an instance, as bits. An instance is in exactly one of the first eight.
 struct When {
   enum Bits : unsigned {
     unwanted = 1,  // It is to be stopped or absent. In all others it is to run.
@@ -78,12 +79,14 @@ struct When {
     halted = 16,     // Its VM is shutting down, is shut off or has crashed.
     silent = 32,     // Its VM runs, but the guest takes no commands.
     answering = 64,  // Its VM runs, and the guest takes commands.
+    rescue = 128,    // Its VM runs from a rescue CD. This does not count as `running`.
     no_vm = unknown | absent,
     running = silent | answering,
-    settled = absent | paused | running,
-    always = unwanted | no_vm | paused | halted | running,
-    on_host = 128,  // No situation. It makes a step skip the instances that are in a cloud.
+    settled = absent | paused | running | rescue,
+    always = unwanted | no_vm | paused | halted | running | rescue,
+    on_host = 256,  // No situation. It makes a step skip the instances that are in a cloud.
     running_on_host = running | on_host,
+    active_on_host = running_on_host | rescue,
     silent_on_host = silent | on_host,
   };
 };
@@ -91,6 +94,7 @@ struct When {
 When::Bits situation_of(const Subject& s) {
   if (s.ensure != Ensure::running) return When::unwanted;
   if (!s.vm) return s.copies.unknown.empty() ? When::absent : When::unknown;
+  if (s.vm->run == RunState::running && s.vm->is_in_rescue()) return When::rescue;
   if (s.vm->run == RunState::running)
     return s.vm->takes_commands() ? When::answering : When::silent;
   return s.vm->run == RunState::paused ? When::paused : When::halted;
@@ -122,6 +126,12 @@ Decision stop_unwanted(Steps& steps, const Subject& s) {
   return stops_alone ? stop_instance(steps.ctx, s) : steps.shutdown.stop(s);
 }
 
+// A rescue system needs no other role.
+Decision await_boot_dependencies(Steps& steps, const Subject& s) {
+  return is_being_rescued(steps.ctx, s) ? Decision::pass()
+                                        : steps.dependencies.await_boot_dependencies(s);
+}
+
 Decision await_command(Context& ctx, const Subject& s) {
   const InFlight* command = ctx.index.in_flight(s.name);
   if (!command) return Decision::pass();
@@ -148,7 +158,7 @@ constexpr Step step_table[] = {
     {When::no_vm, stateless<request_fencing>},
     {When::always, maintain_replica},
     {When::no_vm, stateless<fail_over_from_hung_disk>},
-    {When::unwanted, stateless<force_pending_shutdown>},
+    {When::always, stateless<force_pending_shutdown>},
     {When::always, stateless<await_command>},
     {When::always, stateless<reconcile_launch>},
     {When::always, stateless<remove_predecessor>},
@@ -167,12 +177,13 @@ constexpr Step step_table[] = {
     {When::unwanted, stateless<move_stopped_disk>},
     {When::unknown, stateless<await_host>},
     {When::settled, stateless<yield_to_original>},
-    {When::settled, [](Steps& x, auto& s) { return advance_user_request(x.ctx, x.migrations, s); }},
+    {When::settled,
+     [](Steps& x, auto& s) { return advance_user_request(x.ctx, x.images, x.migrations, s); }},
     {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
     {When::absent, stateless<await_address_of_undeclared_vm>},
     {When::paused, stateless<await_address_of_undeclared_vm>},
     {When::absent, stateless<inspect_replica>},
-    {When::absent, [](Steps& x, auto& s) { return x.dependencies.await_boot_dependencies(s); }},
+    {When::absent, await_boot_dependencies},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
     {When::settled, [](Steps& x, auto& s) { return leave_host_without_ceph(x.ctx, x.images, s); }},
     {When::paused, stateless<discard_warm_vm>},
@@ -181,9 +192,9 @@ constexpr Step step_table[] = {
     {When::halted, stateless<remove_halted_vm>},
     {When::running_on_host, stateless<reset_hung_guest>},
     // A running VM is moved or restarted on purpose.
-    {When::running_on_host,
+    {When::active_on_host,
      [](Steps& x, auto& s) { return evacuate_stopping_host(x.ctx, x.migrations, x.shutdown, s); }},
-    {When::running_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
+    {When::active_on_host, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
     {When::running_on_host,
@@ -194,7 +205,7 @@ constexpr Step step_table[] = {
     {When::running_on_host, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
     {When::running_on_host, [](Steps& x, auto& s) { return grow_vm(x.ctx, x.images, s); }},
     // A replica is made while the guest boots.
-    {When::running_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
+    {When::active_on_host, [](Steps& x, auto& s) { return x.redundancy.rebuild_replica(s); }},
     // The guest is provisioned and kept healthy.
     {When::silent, stateless<await_cloud_guest>},
     {When::silent, [](Steps& x, auto& s) { return monitor_from_host(x.ctx, x.dependencies, s); }},

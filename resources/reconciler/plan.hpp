@@ -93,6 +93,7 @@ struct CloudPlan {
 // The end of a requested restart, reset or migration. The instance may not serve yet.
 struct RequestOutcome {
   std::string error{};  // Empty if the request has taken effect.
+  int failures = 0;     // For a rescue: InstanceRequest::failures of its second phase.
 };
 
 struct Plan {

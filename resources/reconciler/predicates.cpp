@@ -59,6 +59,7 @@ bool ends_service(const ActionSpec& work) {
 }
 
 std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {
+  if (vm.is_in_rescue()) return {};
   const std::string spec = outdated_spec(instance, vm);
   const std::string network = outdated_network(host, instance, vm);
   return spec + (spec.empty() || network.empty() ? "" : ", ") + network;
@@ -66,6 +67,7 @@ std::string outdated_settings(const HostView& host, const Instance& instance, co
 
 std::string outdated_settings(const ClusterState& cluster, const DesiredResource& desired,
                               const Instance& instance, const Observed& vm) {
+  if (vm.is_in_rescue()) return {};  // The start that ends the rescue applies all changes.
   const Resource& resource = *desired.resource;
   if (const CloudLaunch* launch = vm.host == HostId{} ? find_launch(cluster, vm.name) : nullptr) {
     return launch_difference(cluster, resource, instance, *launch);

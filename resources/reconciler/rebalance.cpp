@@ -103,8 +103,9 @@ class Balance {
     if (copy) {
       const HostView& host = *ledger_.of(*on)->host;
       const bool healthy =
-          copy->run == RunState::running && copies.unknown.empty() && copies.disks.empty() &&
-          !index_.in_flight(instance.name) && !cluster_.requests.contains(instance.name) &&
+          copy->run == RunState::running && !copy->is_in_rescue() && copies.unknown.empty() &&
+          copies.disks.empty() && !index_.in_flight(instance.name) &&
+          !cluster_.requests.contains(instance.name) &&
           std::ranges::none_of(
               copy->roles, [](const auto& role) { return role.second.health == Health::failing; });
       const bool free = !has_local_data(instance);

@@ -81,6 +81,11 @@ StartPlan plan_start(const InstanceDisks& disks, const StartVm& start, const std
   }
   if (start.standby != Incarnation{}) return plan_takeover(*current, instance, base, plan);
   if (current->base == base) return plan;
+  if (!instance.spec.rescue_cd.empty() && !current->unused) {
+    return {
+        {FailureKind::other, "a start replaces its root disk, because the image was changed to " +
+                                 instance.image + "; to repair the present disk, set it back"}};
+  }
 
   plan.superseded = {RetentionCause::image_changed, "the image was changed to " + instance.image};
   const DiskSet* earlier = find_newest_retained(disks, RetentionCause::image_changed, &base);

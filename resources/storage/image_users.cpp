@@ -35,7 +35,10 @@ std::set<std::string> find_image_users(const ClusterState& cluster, const std::s
   }
   for (const ResourceName& name : cluster.unreadable)
     users.insert(name.value + " may need it, and is quarantined or unreadable");
-  for (const Observed& vm : cluster.observed) add_if(vm.spec.image, "the disk of " + vm.name.value);
+  for (const Observed& vm : cluster.observed) {
+    add_if(vm.spec.image, "the disk of " + vm.name.value);
+    if (vm.is_in_rescue()) add_if(vm.spec.rescue_cd, "the rescue of " + vm.name.value);
+  }
   for (const HostView& host : cluster.hosts) {
     if ((!StateIndex::answers(host) && !host.added) || host.capacity.has_unavailable_class())
       users.insert(

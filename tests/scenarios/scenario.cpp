@@ -714,6 +714,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     body.set_host(command.option("to"));
     body.set_force(command.option("force") == "yes");
     body.set_request_id(command.option("id"));
+    body.set_rescue_cd(command.option("rescue"));
     if (subcommand == "start" || subcommand == "restart")
       cluster_->checker().may_be_replaced({instance});
     const std::string target = "/v1/instances/" + instance + "/" + subcommand;

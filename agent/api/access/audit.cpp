@@ -20,7 +20,7 @@ const std::vector<std::string> audited_fields = {
     "action",     "name",  "host",   "hosts",   "instance", "instances", "resource", "resources",
     "repository", "image", "id",     "role",    "roles",    "seats",     "seconds",  "address",
     "voter",      "undo",  "cancel", "on",      "revoke",   "force",     "dry_run",  "accept",
-    "settings",   "lost",  "path",   "command", "vnc",      "close",     "browse"};
+    "settings",   "lost",  "path",   "command", "vnc",      "close",     "browse",   "rescue_cd"};
 
 std::string audited_text(const std::string& text) {
   std::string line = strip_control_characters(text.substr(0, audited_text_max));

@@ -1,6 +1,7 @@
 // What the handlers that change the catalog have in common. Main loop only.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,13 @@ namespace cierzo::api {
 // Answers with 403 and returns true if the client has a token or a login. It guards the changes
 // that a host makes without the leader, because a host that is cut off learns of no revocation.
 [[nodiscard]] bool refuse_revocable_client(const Call& call);
+
+// Adds the changes that let a stopped instance run. If its whole resource is stopped, that is
+// started, and its other instances are stopped one by one. Returns a refusal if it cannot start.
+[[nodiscard]] std::optional<ApiResponse> start_alone(const Call& call, Leader& leader,
+                                                     const DesiredResource& desired,
+                                                     const InstanceName& name,
+                                                     std::vector<election::CatalogChange>& changes);
 
 // Writes the changes and then answers with `body`. They may take from the catalog's reserve, so
 // this is only for orders whose number and size are bounded.

@@ -112,6 +112,21 @@ std::optional<ApiResponse> review_deletion(const Call& call, Leader& leader,
   return std::nullopt;
 }
 
+std::optional<ApiResponse> refuse_expired(const Leader& leader, const Resource& resource) {
+  const std::string expired = describe_expiry(resource, leader.wall_seconds());
+  if (expired.empty()) return std::nullopt;
+  return refused(resource.name.value + " " + expired, {},
+                 "change or remove `expires` in its manifest, and apply that");
+}
+
+std::optional<ApiResponse> refuse_unchecked_original(Leader& leader, const Resource& before,
+                                                     const Resource& after) {
+  if (after.imported_from.empty()) return std::nullopt;
+  const std::string why = reconciler::find_unchecked_original(before, after, leader.cluster());
+  if (why.empty()) return std::nullopt;
+  return refused(why, {});
+}
+
 // Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
@@ -139,10 +154,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     if (auto refusal = refuse_end_of_only_copy(leader.cluster(), *found))
       return call.answer(*refusal);
   }
-  const std::string expired = describe_expiry(resource, leader.wall_seconds());
-  if (wanted == Ensure::running && !expired.empty()) {
-    return call.answer(refused(name.value + " " + expired, {},
-                               "change or remove `expires` in its manifest, and apply that"));
+  if (wanted == Ensure::running) {
+    if (auto refusal = refuse_expired(leader, resource)) return call.answer(*refusal);
   }
   // The new revision keeps the resource stopped when the cluster is back from its shutdown.
   const bool would_start = std::ranges::count(leader.desired().stopped_by_shutdown(), name) > 0;
@@ -168,11 +181,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   resource.purge = call.target.purge;
   if (wanted == Ensure::absent && call.cluster.committed().entries.contains(manifest_key(name)))
     changes.push_back({manifest_key(name), std::nullopt});
-  if (!resource.imported_from.empty()) {
-    const std::string why =
-        reconciler::find_unchecked_original(*found->resource, resource, leader.cluster());
-    if (!why.empty()) return call.answer(refused(why, {}));
-  }
+  if (auto refusal = refuse_unchecked_original(leader, *found->resource, resource))
+    return call.answer(*refusal);
   ApplyAnswer accepted = accepted_answer(
       name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
   if (wanted == Ensure::absent) {
@@ -261,6 +271,30 @@ struct Scaling {
 };
 
 }  // namespace
+
+std::optional<ApiResponse> start_alone(const Call& call, Leader& leader,
+                                       const DesiredResource& desired, const InstanceName& name,
+                                       std::vector<election::CatalogChange>& changes) {
+  changes.push_back({instance_stop_key(name), std::nullopt});
+  if (desired.resource->ensure == Ensure::running) return std::nullopt;
+  Resource started = *desired.resource;
+  started.ensure = Ensure::running;
+  if (auto refusal = refuse_expired(leader, started)) return refusal;
+  if (auto refusal = refuse_unchecked_original(leader, *desired.resource, started)) return refusal;
+  for (const Instance& other : desired.instances) {
+    if (other.name != name && !leader.desired().stopped_instances().contains(other.name))
+      changes.push_back({instance_stop_key(other.name), call.request.user});
+  }
+  add_revision(call.cluster.committed(),
+               {0,
+                wall_clock(),
+                call.request.user,
+                "started for " + name.value,
+                {"ensure: stopped -> running"},
+                std::move(started)},
+               changes);
+  return std::nullopt;
+}
 
 // The response is an ApplyRequest that changes nothing.
 void get_resource(const Call& call, Leader& leader) {

@@ -10,9 +10,11 @@
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/instances/requests.hpp"
+#include "resources/storage/image_users.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -41,13 +43,34 @@ const DesiredResource* find_owning_resource(const Call& call, const Leader& lead
   return nullptr;
 }
 
+// An operator may boot from the images that an operator may name in a manifest.
+std::optional<ApiResponse> refuse_rescue_cd(const Call& call, const ClusterState& cluster,
+                                            jobs::Kind kind, const std::string& iso) {
+  if (kind != jobs::RESTART) return usage("only a restart takes `rescue_cd`");
+  if (!is_iso_name(iso)) {
+    return failure(400, "a rescue CD is the name of an image that ends in .iso, and no path",
+                   "see: agentctl image list; to add a file, run: agentctl image import FILE");
+  }
+  const auto is_it = [&](const std::string& path) { return denotes_image(path, iso); };
+  if (call.request.identity.role == Role::admin ||
+      (!is_imported_image(iso) && std::ranges::none_of(list_disk_paths(cluster), is_it)))
+    return std::nullopt;
+  return failure(403, "only an admin may use " + iso + ", which has the data of a VM", {});
+}
+
 // Returns the job, or answers the call.
 std::optional<jobs::Job> make_request_job(const Call& call, const Leader& leader,
                                           const ClusterState& cluster, jobs::Kind kind,
                                           const InstanceJobRequest& body) {
   const bool takes_host = kind != jobs::STOP && kind != jobs::RESET;
-  if ((!body.host().empty() && !takes_host) || (body.force() && kind != jobs::STOP))
-    return call.finish(usage("only a stop takes `force`, and neither a stop nor a reset `host`"));
+  if ((!body.host().empty() && !takes_host) ||
+      (body.force() && kind != jobs::STOP && kind != jobs::RESTART))
+    return call.finish(
+        usage("only a stop and a restart take `force`, and neither a stop nor a reset `host`"));
+  if (!body.rescue_cd().empty()) {
+    if (const auto refusal = refuse_rescue_cd(call, cluster, kind, body.rescue_cd()))
+      return call.finish(*refusal);
+  }
   if (body.ignore_missing_disk() && kind != jobs::STOP)
     return call.finish(usage("only a stop takes `ignore_missing_disk`"));
   jobs::Job job = make_user_job(call, leader, kind);
@@ -59,6 +82,7 @@ std::optional<jobs::Job> make_request_job(const Call& call, const Leader& leader
   job.set_started_at(job.created_at());
   job.mutable_request()->set_instance(call.target.name);
   job.mutable_request()->set_force(body.force());
+  job.mutable_request()->set_rescue_cd(body.rescue_cd());
   if (body.host().empty()) return job;
   const HostView* host = find_by(cluster.hosts, &HostView::name, body.host());
   if (host == nullptr) {
@@ -80,6 +104,7 @@ const jobs::Job* find_equal_job(const JobRecords& records, const jobs::Job& job)
   const bool is_equal = open != nullptr && open->kind() == job.kind() && open->canceled().empty() &&
                         !open->request().has_taken_effect() &&
                         open->request().to() == job.request().to() &&
+                        open->request().rescue_cd() == job.request().rescue_cd() &&
                         open->request().force() == job.request().force();
   return is_equal ? open : nullptr;
 }
@@ -164,6 +189,11 @@ void begin_request(const Call& call, Leader& leader, jobs::Kind kind,
   job->mutable_request()->set_failures(request.failures);
   std::vector<election::CatalogChange> changes;
   if (kind == jobs::START) changes.push_back({instance_stop_key(name), std::nullopt});
+  if (!body.rescue_cd().empty() && cluster.desired_state_of(*desired, name) == Ensure::stopped) {
+    job->mutable_request()->set_was_stopped(true);
+    if (const auto refusal = start_alone(call, leader, *desired, name, changes))
+      return call.answer(*refusal);
+  }
   if (kind == jobs::STOP) {
     changes.push_back(
         {instance_stop_key(name), value_or(cluster.stopped, name, call.request.user)});

@@ -352,6 +352,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_overdue(instance.is_overdue);
       made.set_reason_has_advice(includes_advice(instance.reason.code));
       made.set_load(instance.load);
+      made.set_rescue_cd(instance.rescue_cd);
       made.set_empty_after_failover(instance.is_empty_after_failover);
       if (instance.bound_to) made.set_bound_to(name_of(*instance.bound_to, hosts));
       if (instance.redundancy) {

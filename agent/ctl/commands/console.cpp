@@ -137,7 +137,7 @@ const Registration console_subcommand({.name = "console",
 Press Ctrl-] to disconnect. Only one user can be connected.
 
 With --vnc, it creates a socket for a VNC viewer, and runs until Ctrl-C.
-The VM needs `display: vnc`.
+The VM needs `display: vnc`, unless it is in rescue.
 )",
                                        .examples = {"agentctl console myweb-server-1",
                                                     "agentctl console win-vm-1 --vnc win.sock"}},

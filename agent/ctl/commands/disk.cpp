@@ -195,6 +195,7 @@ void await_new_disk(Context& context, const DiskOptions& options) {
       if (!row || resource.ensure() != api::DesiredState::running) continue;
       const bool has_vm = row->state() == api::InstanceState::booting ||
                           row->state() == api::InstanceState::configuring ||
+                          row->state() == api::InstanceState::rescue ||
                           row->state() == api::InstanceState::running;
       waits =
           !has_vm && parse_reason_code(row->reason_code()) != ReasonCode::waiting_for_dependency;

@@ -12,6 +12,7 @@ int run_instance_job(Context& context, const InstanceOptions& options, const std
   api::InstanceJobRequest request;
   request.set_host(options.to);
   request.set_force(options.force);
+  request.set_rescue_cd(options.rescue_cd);
   request.set_leave_snapshots(options.leave_snapshots);
   request.set_ignore_missing_disk(options.ignore_missing_disk);
   request.set_request_id(random_id());  // It makes the request idempotent.

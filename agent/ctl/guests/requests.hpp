@@ -8,6 +8,7 @@ namespace cierzo::ctl {
 
 struct InstanceOptions : ResourceOptions {
   std::string to;  // A host.
+  std::string rescue_cd;
   bool force = false, leave_snapshots = false, ignore_missing_disk = false;
 };
 

@@ -10,6 +10,7 @@
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/storage/damage.hpp"
 
@@ -70,15 +71,17 @@ class RequestJob {
     if (!why.empty()) return abandon(index, vm, why);
     note_progress(index, vm);
     if (job_.kind() == jobs::STOP) return await_stop(vm);
-    if (job_.kind() == jobs::START || job_.request().has_taken_effect())
-      return await_service(index, vm);
     const RequestOutcome* outcome = find_value(planned_.outcomes, name_);
+    if (outcome == nullptr && (job_.kind() == jobs::START || job_.request().has_taken_effect()))
+      return await_service(index, vm);
     if (outcome == nullptr) return;
     // libvirt may not answer for a VM while it cleans up a failed migration.
-    if (!outcome->error.empty() && vm.state == InstanceState::unknown) return fail(outcome->error);
+    if (!outcome->error.empty() && (vm.state == InstanceState::unknown || rescues()))
+      return fail(outcome->error);
     if (!outcome->error.empty())
       return fail(outcome->error + "; it is " + describe_state(index, vm));
     job_.mutable_request()->set_has_taken_effect(true);
+    if (rescues()) job_.mutable_request()->set_failures(outcome->failures);
     if (job_.kind() == jobs::MIGRATE && job_.request().to() == 0)
       job_.mutable_request()->set_to(vm.host.value_or(HostId{}).value);
     round_.put(job_);
@@ -93,7 +96,13 @@ class RequestJob {
     return job_.kind() == jobs::MIGRATE && !job_.canceled().empty();
   }
 
+  [[nodiscard]] bool rescues() const { return !job_.request().rescue_cd().empty(); }
+
   void fail(const std::string& why) {
+    // The user has not asked for a boot from the disk, unless a later request has.
+    if (job_.request().was_stopped() && find_owner(round_.deps.desired, name_) &&
+        find_open_request(round_.coordinator.records(), name_.value)->id() == job_.id())
+      round_.changes[instance_stop_key(name_)] = job_.user();
     job_.set_hint("see: agentctl describe " + name_.value);
     round_.finish(job_, jobs::FAILED, name_.value + ": " + why);
   }
@@ -195,8 +204,9 @@ class RequestJob {
     const bool migrates = job_.kind() == jobs::MIGRATE;
     // An earlier request may be stopping the VM, which its host does not report yet.
     const InFlight* command = index.in_flight(name_);
+    const bool is_up = rescues() ? vm.state == InstanceState::rescue : vm.serves;
     const bool is_ready = migrates ? vm.host && vm.state != InstanceState::paused
-                                   : vm.serves && !(command && ends_service(command->action.work));
+                                   : is_up && !(command && ends_service(command->action.work));
     if (!is_ready) {
       if (!has_lasted(vm.is_faulty)) return;
       return fail("it is " + describe_state(index, vm) + ", and does not become healthy" +
@@ -205,6 +215,11 @@ class RequestJob {
     const std::string host = vm.host ? index.host_name(*vm.host) : "a cloud";
     if (const HostId to{job_.request().to()}; to != HostId{} && vm.host != to)
       return fail("it runs on " + host + ", because " + index.host_name(to) + " could not take it");
+    if (rescues()) {
+      return succeed("runs from " + vm.rescue_cd + " on " + host +
+                     ". For its screen, open the web console or run: agentctl console " +
+                     name_.value + " --vnc screen.sock. " + rescue_advice(name_));
+    }
     if (vm.redundancy && vm.redundancy->state != ReplicationState::in_sync) {
       if (!vm.redundancy->blocked && !has_lasted(true)) return;
       const std::string& why = vm.redundancy->reason;
@@ -313,8 +328,15 @@ InstanceRequest request_of(const jobs::Job& job) {
                     : job.kind() == jobs::RESET   ? Kind::reset
                     : job.kind() == jobs::MIGRATE ? Kind::migrate
                                                   : Kind::start;
-  return {kind,           job.id(),        job.user(),       {stored.to()},
-          stored.force(), {stored.from()}, stored.failures()};
+  return {kind,
+          job.id(),
+          job.user(),
+          {stored.to()},
+          stored.force(),
+          {stored.from()},
+          stored.failures(),
+          {},
+          stored.rescue_cd()};
 }
 
 std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records) {
@@ -322,8 +344,12 @@ std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records)
   for (const auto& [id, job] : records) {
     const std::string& name = job.request().instance();
     if (!is_open_request(job) || find_open_request(records, name) != &job) continue;
-    if (job.canceled().empty()) requests[{name}] = request_of(job);
-    if (is_canceled_restart(job)) requests[{name}] = {.id = job.id(), .user = job.user()};
+    // The end of a rescue's job stops an instance again that was stopped before.
+    if (job.canceled().empty() || job.request().was_stopped()) {
+      requests[{name}] = request_of(job);
+    } else if (is_canceled_restart(job)) {
+      requests[{name}] = {.id = job.id(), .user = job.user()};
+    }
   }
   return requests;
 }

@@ -314,7 +314,9 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
   if (!test_driver_ && input.machine_types.empty())
     input.machine_types = machine_types(hypervisor_.link.get());
   hypervisor_.pending.forget(start.instance.name.value);  // The last VM may have had this UUID.
-  if (start.instance.network == NetworkBy::cloud_init) {
+  // A live system with cloud-init would run the user data.
+  const bool is_rescue = !start.instance.spec.rescue_cd.empty();
+  if (start.instance.network == NetworkBy::cloud_init && !is_rescue) {
     const auto& name = start.instance.name;
     const auto& ssh = start.instance.ssh;
     const std::string key = start.instance.access == GuestAccess::ssh ? ssh_.public_key(ssh) : "";
@@ -333,7 +335,7 @@ DomainInput LibvirtCompute::prepare_input(const StartVm& start, const Image& ima
       hypervisor_.throw_last_libvirt_error(connection, "reading QEMU's version");
   }
   input.console_log = console_.log_path(start.instance.name);
-  input.kernel = image.kernel;
+  if (!is_rescue) input.kernel = image.kernel;
   for (const std::string& iso : start.instance.cdroms) {
     // The leader has decided whether the VM can do without it.
     std::string& path = input.cdroms.emplace_back();

@@ -27,6 +27,7 @@ std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
   if (home.maintenance) return home.name + " is in maintenance";
   if (s.vm->run != RunState::running) return "it is not running";
+  if (s.vm->is_in_rescue()) return "it is in rescue";
   if (std::string why = evacuation_reason(ctx, s, *s.vm); !why.empty())
     return "it is about to move: " + why;
   if (std::string why = outdated_settings(home, s.instance, *s.vm); !why.empty())

@@ -15,7 +15,7 @@ std::optional<VmSpec> pending_growth(const ClusterState& cluster, const DesiredR
                                      const Instance& instance, const Observed& vm) {
   // A recovered catalog may be older than the VMs, so the resource must be applied first.
   // (rule 22: bootstrap and recovery)
-  if (vm.spec == instance.spec || vm.host == HostId{} ||
+  if (vm.spec == instance.spec || vm.host == HostId{} || vm.is_in_rescue() ||
       cluster.may_be_newer_than_catalog(desired.resource->name) ||
       !restart_reason(cluster, desired, instance, vm).empty()) {
     return std::nullopt;

@@ -5,6 +5,7 @@
 
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/instances/drill.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -83,6 +84,8 @@ RequestProblem check_migration(Context& ctx, const Subject& s) {
   Decision decision = Decision::pass();
   std::optional<std::string> obstacle = try_migration(ctx, migrations, s, decision);
   if (!obstacle) return {};
+  if (s.vm->is_in_rescue())
+    return {std::move(*obstacle), "to end that, run: agentctl restart " + s.name.value};
   const bool can_restart_elsewhere = storage_traits(s.instance.disk).redundant &&
                                      !can_migrate(*ctx.index.host(s.vm->host), s.instance, *s.vm);
   return {std::move(*obstacle),
@@ -92,19 +95,23 @@ RequestProblem check_migration(Context& ctx, const Subject& s) {
 }
 
 // Returns why the instance takes no request at all.
-RequestProblem check_instance(const Context& ctx, const Subject& s, RequestKind kind) {
+RequestProblem check_instance(const Context& ctx, const Subject& s,
+                              const InstanceRequest& request) {
+  const RequestKind kind = request.kind;
+  const bool rescues = !request.rescue_cd.empty();
   const Resource& resource = *s.desired.resource;
   if (resource.ensure == Ensure::absent) return {"its resource is being deleted"};
   if (s.copies.launch || needs_cloud(resource, s.instance)) {
     return {"it runs in a cloud, where a stop would delete it",
             "to remove it, run: agentctl scale " + resource.name.value + " ROLE=COUNT"};
   }
-  if (resource.ensure == Ensure::stopped && kind != RequestKind::stop)
+  if (resource.ensure == Ensure::stopped && kind != RequestKind::stop && !rescues)
     return {"its resource is stopped", "run: agentctl start " + resource.name.value};
   if (ctx.cluster.maintenance) return {cluster_maintenance_text};
   if (const HostView* home = s.vm ? ctx.index.host(s.vm->host) : nullptr; home && home->maintenance)
     return {home->name + " is in maintenance", "run: agentctl maintenance off " + home->name};
   if (kind == RequestKind::start || kind == RequestKind::stop) return {};
+  if (rescues && (s.vm || s.copies.unknown.empty())) return check_rescue(ctx, s, request.rescue_cd);
   if (s.ensure == Ensure::stopped)
     return {"it is stopped", "run: agentctl start " + s.name.value + " [--to HOST]"};
   if (s.vm && s.vm->process_hangs && kind == RequestKind::reset) return {};
@@ -114,7 +121,7 @@ RequestProblem check_instance(const Context& ctx, const Subject& s, RequestKind 
 }
 
 RequestProblem check_subject(Context& ctx, const Subject& s, InstanceRequest& request) {
-  if (RequestProblem problem = check_instance(ctx, s, request.kind); !problem.text.empty())
+  if (RequestProblem problem = check_instance(ctx, s, request); !problem.text.empty())
     return problem;
   const HostView* to = s.vm && s.vm->host == request.to ? nullptr : ctx.index.host(request.to);
   switch (request.kind) {
@@ -125,12 +132,12 @@ RequestProblem check_subject(Context& ctx, const Subject& s, InstanceRequest& re
       }
       return to ? check_start_on(ctx, s, *to) : RequestProblem{};
     case RequestKind::restart:
-      if (Dependencies(ctx).await_boot_dependencies(s)) {
+      if (request.rescue_cd.empty() && Dependencies(ctx).await_boot_dependencies(s)) {
         return {"it could not start again: a role that it starts after is not ready",
                 "a reset needs no new start"};
       }
       if (to) return check_start_on(ctx, s, *to);
-      if (std::string why = restart_obstacle(ctx, s); !why.empty())
+      if (std::string why = s.vm ? restart_obstacle(ctx, s) : ""; !why.empty())
         return {"it could not start again: " + why, "a reset needs no new start"};
       return {};
     case RequestKind::migrate:
@@ -159,10 +166,11 @@ Decision stop_instance(Context& ctx, const Subject& s) {
 
 // This command is sent beside another one. Both destroy the same incarnation.
 Decision force_pending_shutdown(Context& ctx, const Subject& s) {
-  const InstanceRequest* request = ctx.cluster.find_request(s.name, RequestKind::stop);
+  const InstanceRequest* request = ctx.cluster.find_request(
+      s.name, s.ensure == Ensure::running ? RequestKind::restart : RequestKind::stop);
+  if (!request || !request->force || !s.vm) return Decision::pass();
   const Action* shutdown = ctx.index.in_flight<StopVm>(s.name);
-  if (!request || !request->force || !s.vm || !shutdown || shutdown->on != s.vm->host)
-    return Decision::pass();
+  if (!shutdown || shutdown->on != s.vm->host) return Decision::pass();
   const auto is_other_command = [&](const InFlight& command) {
     return command.action.instance == s.name && !is_graceful_stop(command.action.work) &&
            !is_for_standby(command.action.work);
@@ -184,14 +192,18 @@ Decision reset_hung_process(Context& ctx, const Subject& s) {
                   "requested by " + request->user);
 }
 
-Decision advance_user_request(Context& ctx, LiveMigration& migrations, const Subject& s) {
+Decision advance_user_request(Context& ctx, ImageDistribution& images, LiveMigration& migrations,
+                              const Subject& s) {
   const InstanceRequest* request = find_value(ctx.cluster.requests, s.name);
-  if (!request || request->kind == RequestKind::start || request->kind == RequestKind::stop)
-    return Decision::pass();
+  if (!request || request->kind == RequestKind::stop) return Decision::pass();
+  const bool rescues = !request->rescue_cd.empty();
+  if (request->kind == RequestKind::start)
+    return rescues ? follow_rescue_boot(ctx, s, *request) : Decision::pass();
   if (request->kind == RequestKind::drill) return kill_for_drill(ctx, s, *request);
   const bool migrates = request->kind == RequestKind::migrate;
   if (!s.vm || s.copies.launch) {
-    ctx.plan.requests[s.name] = {migrates ? "the VM has ended before it was migrated" : ""};
+    ctx.plan.requests[s.name] = {migrates ? "the VM has ended before it was migrated" : "",
+                                 count_failed_starts(s)};
     return ctx.wait(s.name, ReasonCode::action_in_progress, "about to start again");
   }
   if (migrates) return follow_migration(ctx, migrations, s, *request);
@@ -203,13 +215,21 @@ Decision advance_user_request(Context& ctx, LiveMigration& migrations, const Sub
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation, false, request->id}, why);
   }
   // A paused VM is resumed first, so that its guest can shut down.
-  if (vm.run == RunState::paused && vm.resume.count == 0 && !vm.awaits_space)
+  if (vm.run == RunState::paused && vm.resume.count == 0 && !vm.awaits_space && !request->force)
     return Decision::pass();
   if (!s.copies.unknown.empty()) {
     return ctx.wait(s.name, ReasonCode::host_unreachable,
                     "it could not start again: " + s.copies.unknown);
   }
-  return power_off(ctx, s, "restart " + why, false);
+  const HostId next_host = request->to == HostId{} ? vm.host : request->to;
+  if (const Decision decision = fetch_rescue_cd(ctx, images, s, next_host)) return decision;
+  // A guest that does not boot neither drains nor obeys the power button.
+  if (rescues && !request->force && vm.run == RunState::running && !vm.is_up()) {
+    StopVm stop = make_stop(s.instance, vm);
+    stop.grace = std::min(stop.grace, short_stop_grace);
+    return ctx.emit(s.name, vm.host, stop, "rescue " + why);
+  }
+  return power_off(ctx, s, (rescues ? "rescue " : "restart ") + why, request->force);
 }
 
 }  // namespace cierzo::reconciler

@@ -24,7 +24,8 @@ namespace reconciler {
 // Stops an instance whose resource is to run, regardless of the roles that depend on it.
 Decision stop_instance(Context& ctx, const Subject& s);
 
-// Ends the wait for a guest that is being shut down, if a user has asked for a forced stop.
+// Ends the wait for a guest that is being shut down, if a user has asked for a forced stop or
+// restart.
 Decision force_pending_shutdown(Context& ctx, const Subject& s);
 
 // Sends a user's reset of a VM whose QEMU hangs, even if it is paused or has a command in flight.
@@ -33,7 +34,8 @@ Decision reset_hung_process(Context& ctx, const Subject& s);
 // Takes the next step of a restart, a reset or a migration, and adds its end to Plan::requests. An
 // instance without a VM is not started until the request has changed, so its job cannot miss that.
 // A drill delays no start.
-Decision advance_user_request(Context& ctx, LiveMigration& migrations, const Subject& s);
+Decision advance_user_request(Context& ctx, ImageDistribution& images, LiveMigration& migrations,
+                              const Subject& s);
 
 }  // namespace reconciler
 }  // namespace cierzo

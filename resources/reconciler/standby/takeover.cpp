@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/desired/standby/support.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
@@ -39,6 +40,8 @@ std::string why_no_standby(const Context& ctx, const Subject& s) {
   if (s.ensure == Ensure::absent) return "the resource is being deleted";
   if (s.ensure == Ensure::stopped) return "the instance is stopped";
   if (s.copies.launch) return "the instance is in a cloud";
+  // A takeover would replace the root disk that is being repaired.
+  if (is_being_rescued(ctx, s)) return "the instance is in rescue";
   if (std::string why = standby_conflict(s.instance); !why.empty()) return why;
   if (std::string why = standby_storage_obstacle(s.instance); !why.empty()) return why;
   // The next VM must boot from the root disk that the administrator has asked for.

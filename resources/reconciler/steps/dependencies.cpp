@@ -12,6 +12,7 @@ namespace cierzo::reconciler {
 
 bool is_ready(const Subject& s, std::size_t i) {
   if (!s.vm || s.vm->run != RunState::running || !has_address(s.instance, *s.vm)) return false;
+  if (s.vm->is_in_rescue()) return false;
   const RoleType& role = s.role(i);
   const bool configured = s.vm->network_digest == s.wanted.network_digest ||
                           !needs_guest_commands(s.desired, s.instance);

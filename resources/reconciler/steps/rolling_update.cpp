@@ -116,6 +116,7 @@ std::string await_health(Context& ctx, const Subject& s) {
   }
   const Observed& vm = *s.vm;
   if (vm.run != RunState::running) return "not running";
+  if (vm.is_in_rescue()) return "in rescue";
   // A command may already be stopping the VM, as in an evacuation, before its host reports that.
   if (command && ends_service(command->action.work)) return "stopping";
   if (needs_guest_commands(s.desired, s.instance)) {

@@ -50,7 +50,7 @@ bool has_failed(const Context& ctx, const Subject& s) {
   const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
   if (!s.vm) return std::ranges::any_of(s.copies.tried, fails, &Observed::start);
   const Observed& vm = *s.vm;
-  if (awaits_restart(ctx, s)) return false;
+  if (awaits_restart(ctx, s) || vm.is_in_rescue()) return false;
   if (fails(vm.configure) || (!vm.is_up() && ctx.cluster.now - vm.since > s.instance.timeouts.boot))
     return true;
   if (vm.checks_digest != s.wanted.checks_digest) return false;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
@@ -29,6 +30,7 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   if (is_abandoned(ctx.disk_record(s), disk)) return true;
+  if (is_being_rescued(ctx, s)) return false;
   const bool cannot_start = is_unusable(ctx, s, disk) ||
                             !requirement_problem(*ctx.index.host(disk.host), s.instance).empty() ||
                             (s.instance.volumes.empty() && !own_class_problem(ctx, disk).empty());
@@ -180,7 +182,19 @@ bool may_go_without_isos(Context& ctx, ImageDistribution& images, const Subject&
          (record.host != HostId{} && !std::ranges::all_of(s.instance.cdroms, has_source));
 }
 
-Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
+// Starts the VM, from a CD if a user has asked for a rescue.
+Decision boot_vm(Context& ctx, ImageDistribution& images, const Subject& s, HostId on,
+                 StartVm start, std::string reason) {
+  if (const InstanceRequest* rescue = find_rescue_request(ctx.cluster, s.name)) {
+    if (const Decision decision = fetch_rescue_cd(ctx, images, s, on)) return decision;
+    start.instance = rescue_instance(std::move(start.instance), rescue->rescue_cd);
+    reason = "rescue from " + rescue->rescue_cd + " requested by " + rescue->user;
+  }
+  return run_vm(ctx, s, on, std::move(start), std::move(reason));
+}
+
+Decision start_on_disk(Context& ctx, ImageDistribution& images, const Subject& s,
+                       const Observed& disk) {
   const FreeCapacity capacity = capacity_for_local_restart(*ctx.ledger().of(disk.host));
   const std::string& host = capacity.host->name;
   StartVm start{in_available_class(ctx, s, disk), {}};
@@ -202,7 +216,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
                          ctx.reservations.describe() + storage_advice(s.instance, why));
   }
   if (const Decision decision = move_to_class(ctx, s, disk)) return decision;
-  if (ctx.requeue_retry(disk.start)) {
+  if (!is_being_rescued(ctx, s) && ctx.requeue_retry(disk.start)) {
     if (disk.disk_unfit) return report_unfit_disk(ctx, s, disk);
     if (disk.start.locked) return ctx.back_off(s.name, "start on " + host, disk.start);
     return ctx.wait(
@@ -224,7 +238,7 @@ Decision start_on_disk(Context& ctx, const Subject& s, const Observed& disk) {
   const bool has_lost_former_disk = s.copies.disks.size() == 1;
   if (s.instance.stateful && (has_lost_former_disk || may_restart_on_standby(ctx, s)))
     use_standby(ctx, s, disk.host, start, reason);
-  return run_vm(ctx, s, disk.host, std::move(start), std::move(reason));
+  return boot_vm(ctx, images, s, disk.host, std::move(start), std::move(reason));
 }
 
 Decision await_image_reports(Context& ctx, const Subject& s) {
@@ -321,7 +335,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const HostView& host = *placement.host;
   if (const Decision decision = images.fetch_for_balance(s, request, host)) return decision;
   const Failure* failure = failed_start(s.copies.tried, host.id);
-  if (failure) {
+  if (failure && !is_being_rescued(ctx, s)) {
     if (const Decision decision = ctx.back_off(s.name, "start on " + host.name, *failure))
       return decision;
   }
@@ -338,7 +352,7 @@ Decision place_and_start(Context& ctx, ImageDistribution& images, const Subject&
   const bool is_imported = recorded.host == HostId{} && !s.desired.resource->imported_from.empty();
   start.existing_disk = storage.pooled && s.instance.stateful && !new_disk &&
                         (is_imported || !recorded.undeleted.empty());
-  return run_vm(ctx, s, host.id, std::move(start), std::move(reason));
+  return boot_vm(ctx, images, s, host.id, std::move(start), std::move(reason));
 }
 
 Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
@@ -380,7 +394,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   }
   if (const Decision decision = images.fetch_for_disk(s, *ctx.index.host(disk.host)))
     return decision;
-  return start_on_disk(ctx, s, disk);
+  return start_on_disk(ctx, images, s, disk);
 }
 
 }  // namespace

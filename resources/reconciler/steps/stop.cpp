@@ -44,13 +44,16 @@ Decision stop_role(Context& ctx, const DesiredResource& desired, const Instance&
 
 StopVm make_stop(const VmSettings& settings, const Observed& vm) {
   if (vm.run != RunState::running) return {vm.incarnation};
+  // Many rescue systems ignore the power button.
+  if (vm.is_in_rescue())
+    return {vm.incarnation, std::min(settings.timeouts.shutdown, short_stop_grace)};
   return {.incarnation = vm.incarnation,
           .grace = settings.timeouts.shutdown,
           .hang_timeout = settings.timeouts.hang};
 }
 
 std::optional<Time> drain_deadline(const RoleType& role, const Observed& vm, Time now) {
-  if (!role.drain) return std::nullopt;
+  if (!role.drain || vm.is_in_rescue()) return std::nullopt;
   const RoleObserved& seen = role_of(vm, role.name);
   if (seen.draining == Draining::done || !seen.stopped_digest.empty()) return std::nullopt;
   if (seen.draining == Draining::asked) return seen.drain_since + role.drain->deadline;

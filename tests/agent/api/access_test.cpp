@@ -5,6 +5,7 @@
 #include "agent/notify/records.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
+#include "resources/desired/host_access.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/router_fixture.hpp"
@@ -400,6 +401,25 @@ TEST_F(AccessTest, AScopedTokenCannotTakeTheNameOfAVmThatAnotherResourceHasRemov
   EXPECT_NE(answer.body.find("another resource has had a VM of this name"), std::string::npos)
       << answer.body;
   EXPECT_EQ(apply_as(token, with_vms("shop", "10.0.2.", {{1, "shop-db-3"}})), 200);
+}
+
+TEST_F(AccessTest, ARescueReadsNoImageThatAManifestCouldNotName) {
+  store(plain("shop", "10.0.0.11"));
+  store(plain("bank", "10.0.0.12"));
+  const auto rescue = [&](const api::Identity& client, const std::string& vm,
+                          const std::string& iso) {
+    return ask_as(client, "POST", "/v1/instances/" + vm + "/restart",
+                  R"({"rescue_cd": ")" + iso + "\"}")
+        .status;
+  };
+  const api::Identity token = token_for_shop();
+  const std::string imported = "bank" + std::string(imported_image_mark) + "-cd1.iso";
+  EXPECT_EQ(rescue(token, "shop-app-1", imported), 403);
+  EXPECT_NE(rescue(root_, "shop-app-1", imported), 403);
+  EXPECT_NE(rescue(token, "shop-app-1", "rescue.iso"), 403);
+  EXPECT_EQ(rescue(token, "bank-app-1", "rescue.iso"), 403);
+  for (const char* name : {"/etc/secret.iso", "../secret.iso", "mini.qcow2"})
+    EXPECT_EQ(rescue(root_, "shop-app-1", name), 400) << name;
 }
 
 TEST_F(AccessTest, AnExportedCatalogStopsItsStoppedInstancesInTheSameWrite) {

@@ -166,6 +166,7 @@ TEST(DomainXml, ReadsTheStateOfTheGuestAgentChannel) {
   EXPECT_FALSE(guest_agent_connected(with(" state='disconnected'")));
   EXPECT_TRUE(guest_agent_connected(with(""))) << "an unknown state needs a ping";
   EXPECT_TRUE(guest_agent_connected("rubbish"));
+  EXPECT_FALSE(guest_agent_connected("<domain><devices/></domain>"));
 }
 
 // The templates are `virsh dumpxml` output of running domains (libvirt 9, emulated). Only the

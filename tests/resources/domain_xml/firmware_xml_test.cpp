@@ -195,5 +195,25 @@ TEST_F(FirmwareXml, the_disk_boots_before_the_iso_images) {
   }
 }
 
+TEST_F(FirmwareXml, a_rescue_cd_boots_first_and_only_once) {
+  input_.cdroms = {"/images/drivers.iso", "/images/rescue.iso"};
+  use_template("<kernel>/images/linux</kernel>");
+  EXPECT_TRUE(has("guest_agent"));
+  input_.instance.spec.rescue_cd = "rescue.iso";
+  const std::string text = xml();
+  std::size_t at = 0;
+  for (const char* next : {"root.qcow2", "order=\"2\"", "drivers.iso", "order=\"3\"",
+                           "/images/rescue.iso", "order=\"1\""}) {
+    at = text.find(next, at);
+    ASSERT_NE(at, text.npos) << next << " in " << text;
+  }
+  EXPECT_TRUE(has("<on_reboot>destroy<"));
+  EXPECT_TRUE(has("rescue_cd=\"rescue.iso\""));
+  EXPECT_FALSE(has("<kernel>"));
+  EXPECT_FALSE(has("guest_agent"));
+  input_.cdroms.back().clear();
+  EXPECT_THROW((void)xml(), std::invalid_argument) << "it would boot from its disk";
+}
+
 }  // namespace
 }  // namespace cierzo::test::firmware_xml_test

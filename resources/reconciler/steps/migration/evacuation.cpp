@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
@@ -100,7 +101,8 @@ std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
 }
 
 bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk) {
-  if (evacuation_reason(ctx, s, disk).empty() || !why_disk_prevents_move(ctx, s, disk).empty())
+  if (evacuation_reason(ctx, s, disk).empty() || !why_disk_prevents_move(ctx, s, disk).empty() ||
+      is_being_rescued(ctx, s))
     return false;
   const Placement there = place(placement_request(ctx, s), ctx.ledger());
   const bool can_return =
@@ -183,6 +185,11 @@ Decision Evacuation::evacuate(const Subject& s) {
   if (why.empty() || ctx_.index.host(vm.host)->shutdown_at) return Decision::pass();
   // So do those that a user has asked to migrate, and they are never restarted for it.
   if (ctx_.cluster.find_request(s.name, InstanceRequest::Kind::migrate)) return Decision::pass();
+  if (vm.is_in_rescue()) {
+    ctx_.plan.leaving.push_back({s.name, vm.host, Leaving::State::blocked, false,
+                                 "it is in rescue. " + rescue_advice(s.name)});
+    return Decision::pass();
+  }
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
   Leaving leaving{s.name, vm.host, Leaving::State::blocked,

@@ -33,6 +33,7 @@ const InstanceRequest* find_migration_request(const Context& ctx, const Subject&
 std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
   const Observed& vm = *s.vm;
   const HostView& home = *ctx.index.host(vm.host);
+  if (vm.is_in_rescue()) return "it is in rescue";
   if (!home.supports(Capability::live_migration)) {
     const std::string why = home.why_capability_is_missing(Capability::live_migration);
     return why.empty() ? why : home.name + " does not support it: " + why;
@@ -189,7 +190,7 @@ std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, cons
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
-  return home.supports(Capability::live_migration) && !is_taken_down(vm) &&
+  return home.supports(Capability::live_migration) && !is_taken_down(vm) && !vm.is_in_rescue() &&
          instance.access != GuestAccess::ssh && vm.leave.failure.count < migrations_max &&
          outdated_settings(home, instance, vm).empty();
 }
