@@ -246,6 +246,7 @@ std::vector<std::pair<std::string, bool>> advised_commands(const std::string& so
     const std::size_t from = at - std::min<std::size_t>(at, 80);
     const std::string before = std::regex_replace(source.substr(from, at - from), adjacent, "");
     if (!before.ends_with(": ") && !before.ends_with("`")) continue;
+    if (before.ends_with("example: ")) continue;  // Its expressions can be keywords.
     const std::string text =
         std::regex_replace(std::regex_replace(source.substr(at, 400), adjacent, ""), value, "1");
     if (std::smatch match; std::regex_search(text, match, command))

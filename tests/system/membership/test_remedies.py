@@ -261,6 +261,15 @@ def test_a_new_host_follows_the_refusals_of_host_join(cluster):
     wait_until_whole(cluster)
 
 
+def test_a_former_mount_point_is_used_again(cluster):
+    patient = cluster.patient
+    patient.run("sh", "-c", "mkdir -p /var/lib/cierzo/disks && touch /var/lib/cierzo/disks.mounted")
+    advice = cluster.wait_until(lambda: re.search("run: (rm [^ ;]+)", rows(cluster)[patient.name]["reason"]), 30,
+                                "the directory is reported")
+    run_as_root(cluster, patient, advice[1])
+    cluster.wait_until(lambda: rows(cluster)[patient.name]["healthy"], 30, "the host works")
+
+
 def test_a_corrupt_file_of_the_guard_is_removed(cluster):
     patient = cluster.patient
     patient.stop("guard")

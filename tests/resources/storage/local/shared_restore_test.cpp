@@ -55,5 +55,17 @@ TEST_F(SharedRestore, PurgingTheEntryDeletesOnlyTheFetchedFile) {
   EXPECT_EQ(file_text(disk_), "current");
 }
 
+TEST_F(SharedRestore, TheAdviceForLostFirmwareStateAllowsAStart) {
+  provide_shared_firmware(disk_);
+  fs::remove(shared_firmware_path(disk_));
+  const std::string refusal = guarded([&] { provide_shared_firmware(disk_); }).text;
+  const std::string command = "run: rm ";
+  ASSERT_NE(refusal.find(command), refusal.npos) << refusal;
+  ASSERT_TRUE(fs::remove(refusal.substr(refusal.find(command) + command.size())));
+  provide_shared_firmware(disk_);
+  EXPECT_TRUE(fs::exists(shared_firmware_path(disk_)));
+  EXPECT_EQ(file_text(disk_), "current");
+}
+
 }  // namespace
 }  // namespace cierzo::shared_restore_test
