@@ -78,10 +78,9 @@ bool needs_confirmed_loss(const api::InstanceRow& instance) {
          parse_reason_code(instance.reason_code()) == ReasonCode::disk_unavailable;
 }
 
-// Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason replaces the
-// word "absent".
+// Returns "myweb-server-1: booting on node2". The reason replaces the words "pending" and "absent".
 std::string progress_line(const api::InstanceRow& instance, const std::string& reason) {
-  if (instance.state() == api::InstanceState::absent && !reason.empty())
+  if (is_down(instance) && instance.state() != api::InstanceState::stopped && !reason.empty())
     return instance.name() + ": " + reason;
   return instance.name() + ": " + api::word(instance.state()) + prefixed(" on ", instance.host()) +
          prefixed(": ", reason);
@@ -126,7 +125,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     const std::string reason = notable_reason(instance);
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
     const bool unremarkable = is_at_goal(instance, goal) ||
-                              (instance.state() == api::InstanceState::absent && reason.empty());
+                              (instance.state() == api::InstanceState::pending && reason.empty());
     const bool has_cloud_error =
         parse_reason_code(instance.reason_code()) == ReasonCode::cloud_error;
     const std::string state = awaits_resize(instance) || has_cloud_error

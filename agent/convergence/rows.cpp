@@ -9,6 +9,7 @@ namespace cierzo::convergence {
 
 bool is_down(const api::InstanceRow& instance) {
   return instance.state() == api::InstanceState::absent ||
+         instance.state() == api::InstanceState::pending ||
          instance.state() == api::InstanceState::stopped;
 }
 

@@ -30,7 +30,7 @@ bool is_noteworthy(const std::optional<EventState>& before, const EventState& no
   if (now.state == InstanceState::booting) return before->state != InstanceState::paused;
   // The start that follows has an event with the same reason.
   const bool about_to_start =
-      now.state == InstanceState::absent && code == ReasonCode::action_planned;
+      now.state <= InstanceState::pending && code == ReasonCode::action_planned;
   return !about_to_start || before->state == InstanceState::running;
 }
 

@@ -121,7 +121,8 @@ std::string state_phrase(const api::InstanceRow& instance, bool many) {
   if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
   if (instance.state() == api::InstanceState::rescue)
     return many ? " are in rescue" : " is in rescue";
-  return (many ? " are " : " is ") + state_of(instance);
+  const bool is_pending = instance.state() == api::InstanceState::pending;
+  return (many ? " are " : " is ") + (is_pending ? "not running" : state_of(instance));
 }
 
 // Returns the advice for an instance that no host can take, or an empty string.
@@ -175,7 +176,7 @@ Problem instance_problem(const std::string& resource,
                      ? capacity_advice(first)
                      : placement_advice(first.reason_code());
   if (!problem.hint.empty()) return problem;
-  const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent &&
+  const bool runs = !first.host().empty() && first.state() != api::InstanceState::pending &&
                     parse_reason_code(first.reason_code()) != ReasonCode::cloud_error;
   problem.hint =
       std::string(runs ? "see: agentctl logs " : "see: agentctl describe ") + first.name();
@@ -326,9 +327,8 @@ bool will_be_fenced(const api::InstanceRow& instance) {
 
 // Returns whether the instance is down until its host returns or its failover begins.
 // (rule 33: failover delay)
-bool is_down_with_host(const api::InstanceRow& instance, const api::ResourceRow& resource) {
-  return instance.state() == api::InstanceState::absent &&
-         resource.ensure() == api::DesiredState::running &&
+bool is_down_with_host(const api::InstanceRow& instance) {
+  return instance.state() == api::InstanceState::pending &&
          parse_reason_code(instance.reason_code()) == ReasonCode::host_unreachable;
 }
 
@@ -336,9 +336,8 @@ bool is_down_with_host(const api::InstanceRow& instance, const api::ResourceRow&
 bool is_starting(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   using State = api::InstanceState;
   const State::Value state = instance.state();
-  if (is_down_with_host(instance, resource)) return true;
-  if (state == State::absent)
-    return resource.ensure() == api::DesiredState::running && !has_problem(instance, resource);
+  if (is_down_with_host(instance)) return true;
+  if (state == State::pending) return !has_problem(instance, resource);
   return will_be_fenced(instance) || state == State::starting || state == State::booting ||
          state == State::configuring;
 }
@@ -420,9 +419,7 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (instance.state() == api::InstanceState::failed ||
       instance.state() == api::InstanceState::unknown)
     return true;
-  if (is_unhealthy(instance) || instance.overdue() || is_down_with_host(instance, resource))
-    return true;
-  // An instance that only waits, for other instances or for a host to delete its disk, is fine.
+  if (is_unhealthy(instance) || instance.overdue() || is_down_with_host(instance)) return true;
   const ReasonCode code = parse_reason_code(instance.reason_code());
   if (code == ReasonCode::resize_blocked || code == ReasonCode::out_of_space ||
       code == ReasonCode::rescue)
@@ -431,13 +428,12 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
       code == ReasonCode::health_check_unknown) {
     return true;
   }
-  const bool waits =
-      code == ReasonCode::waiting_for_dependency || code == ReasonCode::cloud_launch ||
-      (code == ReasonCode::host_unreachable && resource.ensure() == api::DesiredState::absent);
+  // An instance that only waits for other instances or for a launch is fine.
+  const bool waits = code == ReasonCode::waiting_for_dependency || code == ReasonCode::cloud_launch;
   const bool degraded = resource.state() == api::ResourceState::degraded ||
                         resource.state() == api::ResourceState::failed;
-  return degraded && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&
-         !waits;
+  return degraded && instance.state() == api::InstanceState::pending &&
+         !instance.reason().empty() && !waits;
 }
 
 std::vector<Problem> find_problems(const api::StatusView& view) {

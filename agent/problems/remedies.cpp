@@ -107,7 +107,7 @@ Remedies instance_remedies(const api::StatusView& view, const api::ResourceRow& 
     made.push_back({"retry", {resource.name()}});
     if (!is_group) made.back().targets.push_back(instance.name());
   }
-  if (!instance.host().empty() && instance.state() != api::InstanceState::absent &&
+  if (!instance.host().empty() && instance.state() != api::InstanceState::pending &&
       instance.state() != api::InstanceState::unknown) {
     made.push_back({"logs", {instance.name()}});
     const auto awaits_update = [](const api::InstanceRow& other) {

@@ -13,7 +13,7 @@ constexpr Duration usual_failover_length = std::chrono::minutes(5);
 // A failing health check does not end a start: a database fails it while it replays its journal.
 // The wait for a disk's lock is part of a failover too.
 bool is_on_its_way_up(const InstanceStatus& row) {
-  if (row.state == InstanceState::absent)
+  if (row.state <= InstanceState::pending)
     return !row.is_faulty || row.reason.code == ReasonCode::disk_conflict;
   return row.state <= InstanceState::running && row.breakers.empty() && !row.cloud;
 }

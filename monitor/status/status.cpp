@@ -248,7 +248,7 @@ class Reporter {
       status.state = InstanceState::paused;
     } else {
       status.state =
-          copies.unknown.empty() ? state_of_absent(ensure, copies) : InstanceState::unknown;
+          copies.unknown.empty() ? state_without_vm(ensure, copies) : InstanceState::unknown;
     }
     const Action* stop = index_.in_flight<StopVm>(instance.name);
     const Action* start = index_.in_flight<StartVm>(instance.name);
@@ -276,8 +276,7 @@ class Reporter {
     if (copy && copy->process_hangs && !reconciler::waits_for_ceph(index_, *copy))
       add_hung_process(status);
     if (copy && copy->disk_closed) add_closed_disk(status);
-    if (status.state == InstanceState::absent && status.reason.empty() &&
-        desired.resource->ensure == Ensure::absent) {
+    if (status.state == InstanceState::absent && status.reason.empty()) {
       const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
       if (copies.unfenced) {
         status.reason = {ReasonCode::host_unreachable, copies.unknown};
@@ -431,13 +430,13 @@ class Reporter {
     return nullptr;
   }
 
-  static InstanceState state_of_absent(Ensure ensure, const Copies& copies) {
+  static InstanceState state_without_vm(Ensure ensure, const Copies& copies) {
     if (ensure == Ensure::stopped) return InstanceState::stopped;
     const auto failed = [](const Observed* seen) {
       return seen->start.count >= failures_before_failed;
     };
-    return std::ranges::any_of(copies.tried, failed) ? InstanceState::failed
-                                                     : InstanceState::absent;
+    if (std::ranges::any_of(copies.tried, failed)) return InstanceState::failed;
+    return ensure == Ensure::running ? InstanceState::pending : InstanceState::absent;
   }
 
   [[nodiscard]] InstanceState state_of(const DesiredResource& desired, std::size_t which,

@@ -15,7 +15,8 @@
 namespace cierzo {
 
 enum class InstanceState {
-  absent,
+  absent,   // Its resource is being deleted, and it has no VM.
+  pending,  // It is to run, but has no VM: it waits for its start or its failover.
   starting,
   booting,
   configuring,
@@ -36,8 +37,8 @@ enum class ResourceState { running, converging, degraded, stopped, failed };
 
 // The enumerators' names in their order. They are also the words in JSON and in metrics.
 inline constexpr std::array instance_state_names = {
-    "absent",   "starting", "booting",  "configuring", "running", "rescue",
-    "draining", "paused",   "stopping", "stopped",     "failed",  "unknown"};
+    "absent",   "pending", "starting", "booting", "configuring", "running", "rescue",
+    "draining", "paused",  "stopping", "stopped", "failed",      "unknown"};
 inline constexpr std::array resource_state_names = {"running", "converging", "degraded", "stopped",
                                                     "failed"};
 inline constexpr std::array health_names = {"unknown", "passing", "failing", "flapping"};
@@ -62,7 +63,7 @@ struct InstanceStatus {
   std::vector<RoleName> roles;
   std::string address;
   std::optional<HostId> host{};
-  InstanceState state = InstanceState::absent;
+  InstanceState state = InstanceState::pending;
   Health health = Health::unknown;
   std::optional<Incarnation> incarnation{};
   Reason reason{};     // Why it is not simply running, or a remark. It may be empty.

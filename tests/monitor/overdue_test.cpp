@@ -37,9 +37,9 @@ TEST_F(OverdueTest, AnImageTransferMustAdvance) {
   ImageCopy& copy = cluster_.hosts.emplace_back().copies.emplace_back();
   for (int i = 0; i < 10; ++i) {
     ++copy.done;
-    EXPECT_FALSE(is_overdue_after(4min, State::absent, ReasonCode::image_transfer));
+    EXPECT_FALSE(is_overdue_after(4min, State::pending, ReasonCode::image_transfer));
   }
-  EXPECT_TRUE(is_overdue_after(4min, State::absent, ReasonCode::image_transfer));
+  EXPECT_TRUE(is_overdue_after(4min, State::pending, ReasonCode::image_transfer));
 }
 
 TEST_F(OverdueTest, AStoppedDependencyExplainsNoWait) {

@@ -50,7 +50,7 @@ class RecoveryTimelineTest : public testing::Test {
     for (const InstanceState state : states) {
       cluster_.now += 1s;
       Plan planned;
-      if (state == InstanceState::absent) planned.actions.push_back({vm.name, {}, start_, {}});
+      if (state == InstanceState::pending) planned.actions.push_back({vm.name, {}, start_, {}});
       ResourceStatus resource;
       resource.instances.push_back({vm.name, {}, {}, {}, state, {}, vm.incarnation});
       resource.instances[0].serves = state == InstanceState::running;
@@ -71,11 +71,11 @@ class RecoveryTimelineTest : public testing::Test {
 
 TEST_F(RecoveryTimelineTest, OnlyAWholeStartIsMeasured) {
   using S = InstanceState;
-  EXPECT_EQ(time_boot({S::absent, S::starting, S::booting, S::running}), 3s);
-  EXPECT_EQ(time_boot({S::absent, S::booting, S::absent, S::booting, S::running}), 2s);
+  EXPECT_EQ(time_boot({S::pending, S::starting, S::booting, S::running}), 3s);
+  EXPECT_EQ(time_boot({S::pending, S::booting, S::pending, S::booting, S::running}), 2s);
   EXPECT_FALSE(time_boot({S::booting, S::running}));
-  EXPECT_FALSE(time_boot({S::absent, S::booting, S::unknown, S::running}));
-  EXPECT_FALSE(time_boot({S::absent, S::booting, S::failed, S::running}));
+  EXPECT_FALSE(time_boot({S::pending, S::booting, S::unknown, S::running}));
+  EXPECT_FALSE(time_boot({S::pending, S::booting, S::failed, S::running}));
 }
 
 TEST_F(RecoveryTimelineTest, OnlyAFailoverShortensATime) {
@@ -93,9 +93,9 @@ TEST_F(RecoveryTimelineTest, AReplacementIsAFailoverOnlySoonAfterALoss) {
   start_.replaces = true;
   cluster_.hosts[0].state = HostState::lost;
   cluster_.hosts[0].lost_at = cluster_.now;
-  EXPECT_TRUE(time_boot({InstanceState::absent, InstanceState::running}) && was_failover_);
+  EXPECT_TRUE(time_boot({InstanceState::pending, InstanceState::running}) && was_failover_);
   cluster_.now += 1h;
-  EXPECT_TRUE(time_boot({InstanceState::absent, InstanceState::running}) && !was_failover_);
+  EXPECT_TRUE(time_boot({InstanceState::pending, InstanceState::running}) && !was_failover_);
 }
 
 TEST_F(RecoveryTimelineTest, ASilentGuestIsMeasuredUpToItsBoot) {
@@ -110,14 +110,14 @@ TEST_F(RecoveryTimelineTest, ASilentGuestIsMeasuredUpToItsBoot) {
   const auto pass = [&](InstanceState state) {
     cluster_.now += 1s;
     Plan planned;
-    if (state == InstanceState::absent) planned.actions.push_back({vm.name, {}, start_, {}});
+    if (state == InstanceState::pending) planned.actions.push_back({vm.name, {}, start_, {}});
     ResourceStatus resource;
     resource.instances.push_back({vm.name, {}, {}, {}, state, {}, vm.incarnation});
     resource.instances[0].serves = state == InstanceState::running;
     return stopwatch.update(cluster_, planned, {resource});
   };
   const Time gone_at = cluster_.now;
-  pass(InstanceState::absent);
+  pass(InstanceState::pending);
   history_->add(*resource_, cluster_.desired[0].instances[0],
                 pass(InstanceState::running).at(vm.name));
   EXPECT_TRUE(pass(InstanceState::running).empty());

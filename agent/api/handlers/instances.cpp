@@ -49,8 +49,8 @@ std::variant<HostId, ApiResponse> find_instance_host(const ClusterState& cluster
   using State = cierzo::InstanceState;
   const State state = found->state;
   const auto where = host_of(*found, cluster);
-  const bool down = state == State::absent || state == State::stopped || state == State::paused ||
-                    state == State::unknown;
+  const bool down = state == State::absent || state == State::pending || state == State::stopped ||
+                    state == State::paused || state == State::unknown;
   if (!where || (must_run && down)) {
     const std::string& reason = found->reason.text;
     return refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},

@@ -44,7 +44,7 @@ bool has_pending_start(const ResourceStatus& resource) {
     using enum InstanceState;
     const InstanceState state = instance.state;
     const bool will_start =
-        (state == absent || state == unknown) &&
+        (state == pending || state == unknown) &&
         (!instance.is_faulty || instance.reason.code == ReasonCode::host_unreachable) &&
         instance.reason.code != ReasonCode::disk_unavailable;
     return !instance.is_overdue &&
@@ -53,7 +53,7 @@ bool has_pending_start(const ResourceStatus& resource) {
 }
 
 bool lacks_vm(const ResourceStatus& resource) {
-  return std::ranges::count(resource.instances, InstanceState::absent, &InstanceStatus::state) > 0;
+  return std::ranges::count(resource.instances, InstanceState::pending, &InstanceStatus::state) > 0;
 }
 
 class QuarantineRetryController final : public Controller {
