@@ -67,8 +67,13 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     const auto last = last_seen.find(facts.id);
     const Duration silent = last == last_seen.end() ? Duration::zero() : now() - last->second;
     const PollError error = leader ? leader->poll_error(facts.id) : PollError{};
-    api::HostRow& row = rows.emplace_back(
-        host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
+    // A host of a rival cluster or with another protocol is silent, but it is not down.
+    const bool may_be_down =
+        leader && !node_.is_rival(facts.id, now()) && !parts_.refused_peers->contains(facts.id);
+    api::HostRow& row = rows.emplace_back(host_row(
+        facts, node_.members().is_voter(facts.id), report, error, silent,
+        may_be_down ? value_or(leader->recent_history().hosts, facts.id) : RecentHistory::Host{},
+        leader ? leader->wall_seconds() : 0));
     row.set_witness(member != nullptr && member->witness);
     if (!facts.zone.empty()) row.set_zone(facts.zone);
     row.set_healthy(facts.state == HostState::online && row.reason().empty());

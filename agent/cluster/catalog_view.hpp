@@ -23,6 +23,7 @@
 //   boots                  BootRecord (agent/leader/controllers/outage.cpp)
 //   quorum-grace           BootRecord (agent/leader/controllers/failover_delay.cpp)
 //   platforms              PlatformRecord (agent/leader/controllers/platforms.cpp)
+//   placement/ID           RecentHistory::Host (agent/leader/controllers/recent_history.cpp)
 //   recovery/NAME          RecoveryRecord (agent/leader/controllers/recovery_times.cpp)
 //   settled/NAME           applied or deleted since a recovery (rule 22: bootstrap and recovery)
 #pragma once

@@ -18,6 +18,7 @@
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
 #include "agent/leader/planning/premises.hpp"
+#include "agent/leader/recent_history.hpp"
 #include "agent/proto/messages.hpp"
 #include "agent/runtime/lifetime.hpp"
 #include "agent/runtime/safe_mode.hpp"
@@ -171,6 +172,9 @@ class Leader {
   [[nodiscard]] AutoscaleStatuses& autoscaling() { return autoscaling_; }
   // Returns the state of each notification target, by name. Only their controller changes it.
   [[nodiscard]] std::map<std::string, notify::DeliveryStatus>& deliveries() { return deliveries_; }
+  // Only its controller changes it.
+  [[nodiscard]] const RecentHistory& recent_history() const { return recent_history_; }
+  [[nodiscard]] RecentHistory& recent_history() { return recent_history_; }
   [[nodiscard]] Term term() const { return term_; }
   // Sets Command::failovers for all further commands.
   void attach_failovers(std::string bytes) { dispatcher_.attach_failovers(std::move(bytes)); }
@@ -236,6 +240,7 @@ class Leader {
   CommandDispatcher dispatcher_;
   AutoscaleStatuses autoscaling_;
   std::map<std::string, notify::DeliveryStatus> deliveries_;
+  RecentHistory recent_history_;
   std::vector<ControllerEntry> controllers_;
   // The controllers that the leader also calls directly. They are never null.
   MaintenanceController* maintenance_ = nullptr;

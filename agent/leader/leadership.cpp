@@ -53,6 +53,7 @@ void Leadership::begin_term(Term term, const std::string& crashed, std::function
   leader_->add_optional("overdue instances", make_overdue_controller());
   leader_->add_optional("recovery times", make_recovery_times_controller(context_, *leader_));
   leader_->add_optional("frozen guests", make_frozen_guests_controller(context_, *leader_));
+  leader_->add_optional("recent history", make_recent_history_controller(context_, *leader_));
   leader_->add_optional("lab expiry", make_lab_expiry_controller(context_, *leader_));
   leader_->add_optional("deletions", make_deletions_controller(context_, *leader_));
   leader_->add_optional("quarantine retries", make_quarantine_retry_controller(context_, *leader_));

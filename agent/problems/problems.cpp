@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -34,7 +35,7 @@ Problem titled(const std::string& key, const std::string& title, const std::stri
   return {title + ": " + detail, {}, {{key, title}}};
 }
 
-std::string host_advice(const api::HostRow& host) {
+std::string host_advice(const api::StatusView& view, const api::HostRow& host) {
   if (host.reason_has_advice()) return {};
   // A host that leads a rival cluster sends no heartbeats but still runs its VMs. Confirming it
   // lost would run them twice. (status_view.cpp, rival_cluster)
@@ -45,11 +46,11 @@ std::string host_advice(const api::HostRow& host) {
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
-  if (host.fencing_status() == api::Fencing::confirmed ||
-      host.fencing_status() == api::Fencing::fenced) {
-    return "repair the host, or remove it with: agentctl host remove " + host.name();
-  }
-  return "check the host; if it is powered off, run: agentctl host confirm-lost " + host.name();
+  if (is_confirmation_awaited(view, host))
+    return "check the host; if it is powered off, run: agentctl host confirm-lost " + host.name();
+  return "start or repair the host, and it rejoins by itself. If it is gone for good, run: "
+         "agentctl host remove " +
+         host.name();
 }
 
 // Each fault is a subject of its own, so that a lasting one does not hide the next.
@@ -78,6 +79,58 @@ std::string instance_key(const api::InstanceRow& instance) {
   return instance_key(instance, instance.state() == api::InstanceState::failed);
 }
 
+std::string state_of(const api::InstanceRow& instance) {
+  const bool runs = instance.state() == api::InstanceState::running;
+  return runs && is_unhealthy(instance) ? api::word(instance.health())
+                                        : api::word(instance.state());
+}
+
+std::string state_phrase(const api::InstanceRow& instance, bool many) {
+  if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
+  if (instance.state() == api::InstanceState::rescue)
+    return many ? " are in rescue" : " is in rescue";
+  const bool is_pending = instance.state() == api::InstanceState::pending;
+  return (many ? " are " : " is ") + (is_pending ? "not running" : state_of(instance));
+}
+
+// Says what has become of the VMs of a lost host, such as " Its 2 VMs run on node1."
+std::string describe_failover(const api::StatusView& view, const api::HostRow& host) {
+  const std::set<std::string> names(host.last_instances().begin(), host.last_instances().end());
+  std::set<std::string> new_hosts;
+  std::map<std::string, std::vector<const api::InstanceRow*>> others;  // By their state.
+  std::size_t all = 0, running = 0;
+  for (const api::ResourceRow& resource : view.resources()) {
+    if (resource.ensure() != api::DesiredState::running) continue;
+    for (const api::InstanceRow& row : resource.instances()) {
+      if (!names.contains(row.name()) || row.state() == api::InstanceState::stopped) continue;
+      ++all;
+      if (row.state() == api::InstanceState::running && !is_unhealthy(row)) {
+        ++running;
+        new_hosts.insert(row.host());
+      } else {
+        others[state_of(row)].push_back(&row);
+      }
+    }
+  }
+  std::string text;
+  if (running > 0) {
+    text = all == 1         ? " Its VM"
+           : running == all ? " Its " + counted(all, "VM")
+                            : " " + std::to_string(running) + " of its " + counted(all, "VM");
+    text += running == 1 ? " runs on " : " run on ";
+    text += new_hosts.size() > 2 ? counted(new_hosts.size(), "other host")
+                                 : manifests::join(new_hosts, " and ");
+    text += ".";
+  }
+  for (const auto& [state, rows] : others) {
+    const std::string list = abbreviated_list(rows, &api::InstanceRow::name);
+    text += rows.front()->state() == api::InstanceState::unknown
+                ? " The state of " + list + " is unknown."
+                : " " + list + state_phrase(*rows.front(), rows.size() > 1) + ".";
+  }
+  return text;
+}
+
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> offline;
   for (const api::HostRow& host : view.hosts()) {
@@ -87,7 +140,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
       offline[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.healthy()) {
       found.push_back({host.name() + ": " + host.reason(), {}, host_subjects(host)});
-      found.back().remedies = host_remedies(host);
+      found.back().remedies = host_remedies(view, host);
     }
   }
   for (const auto& [state, hosts] : offline) {
@@ -102,27 +155,16 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
       continue;
     }
     for (std::size_t i = 0; i < hosts.size(); ++i) {
-      found.push_back({subjects[i].title + appended(": ", hosts[i]->reason()),
-                       host_advice(*hosts[i]),
+      const bool is_down = hosts[i]->has_down_since() && !hosts[i]->reason().empty();
+      found.push_back({is_down ? hosts[i]->name() + " has been " + hosts[i]->reason() + "." +
+                                     describe_failover(view, *hosts[i])
+                               : subjects[i].title + appended(": ", hosts[i]->reason()),
+                       host_advice(view, *hosts[i]),
                        {subjects[i]},
                        true});
-      found.back().remedies = host_remedies(*hosts[i]);
+      found.back().remedies = host_remedies(view, *hosts[i]);
     }
   }
-}
-
-std::string state_of(const api::InstanceRow& instance) {
-  const bool runs = instance.state() == api::InstanceState::running;
-  return runs && is_unhealthy(instance) ? api::word(instance.health())
-                                        : api::word(instance.state());
-}
-
-std::string state_phrase(const api::InstanceRow& instance, bool many) {
-  if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
-  if (instance.state() == api::InstanceState::rescue)
-    return many ? " are in rescue" : " is in rescue";
-  const bool is_pending = instance.state() == api::InstanceState::pending;
-  return (many ? " are " : " is ") + (is_pending ? "not running" : state_of(instance));
 }
 
 // Returns the advice for an instance that no host can take, or an empty string.

@@ -1,6 +1,7 @@
 #include "agent/problems/remedies.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "resources/model/reason.hpp"
 
@@ -17,6 +18,14 @@ bool may_be_confirmed(const api::HostRow& host) {
   return host.state() != api::HostState::online && !is_known_off(host) &&
          host.reason_code() != api::HostReason::rival_cluster &&
          host.reason_code() != api::HostReason::incompatible_version;
+}
+
+bool waits_for_confirmation(const api::InstanceRow& instance) {
+  const ReasonCode code = parse_reason_code(instance.reason_code());
+  if (instance.state() == api::InstanceState::unknown)
+    return code == ReasonCode::host_unreachable || code == ReasonCode::disk_unavailable;
+  return instance.state() == api::InstanceState::pending &&
+         (code == ReasonCode::host_unreachable || code == ReasonCode::boot_grace_period);
 }
 
 Remedies remedies_for_code(const api::StatusView& view, const std::string& resource,
@@ -74,13 +83,32 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
 
 }  // namespace
 
-Remedies host_remedies(const api::HostRow& host) {
+bool is_confirmation_awaited(const api::StatusView& view, const api::HostRow& host) {
+  if (!may_be_confirmed(host)) return false;
+  if (host.state() != api::HostState::lost || !view.mass_failure().empty()) return true;
+  // An instance that ran on another lost host waits for that one.
+  std::set<std::string> elsewhere;
+  for (const api::HostRow& other : view.hosts())
+    elsewhere.insert(other.last_instances().begin(), other.last_instances().end());
+  for (const std::string& name : host.last_instances()) elsewhere.erase(name);
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& instance : resource.instances()) {
+      if (waits_for_confirmation(instance) && !elsewhere.contains(instance.name())) return true;
+    }
+  }
+  return false;
+}
+
+Remedies host_remedies(const api::StatusView& view, const api::HostRow& host) {
   const auto has = [&](api::HostReason::Value code) {
     return std::count(host.reason_codes().begin(), host.reason_codes().end(), code) > 0;
   };
   Remedies made;
-  if (may_be_confirmed(host)) made.push_back({"confirm_lost", {host.name()}});
-  if (is_known_off(host)) made.push_back({"remove_host", {host.name()}});
+  if (is_confirmation_awaited(view, host)) {
+    made.push_back({"confirm_lost", {host.name()}});
+  } else if (is_known_off(host)) {
+    made.push_back({"remove_host", {host.name()}});
+  }
   if (has(api::HostReason::drained) || has(api::HostReason::shutdown) ||
       has(api::HostReason::degraded))
     made.push_back({"undrain", {host.name()}});

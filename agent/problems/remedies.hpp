@@ -10,7 +10,10 @@ namespace cierzo::problems {
 
 using Remedies = std::vector<notify::Remedy>;
 
-[[nodiscard]] Remedies host_remedies(const api::HostRow& host);
+[[nodiscard]] Remedies host_remedies(const api::StatusView& view, const api::HostRow& host);
+// Returns whether `agentctl host confirm-lost` would help. For a lost host, it only does so while
+// an instance waits for it.
+[[nodiscard]] bool is_confirmation_awaited(const api::StatusView& view, const api::HostRow& host);
 
 // Returns one remedy that confirms all silent hosts as lost, or none if there is no such host.
 [[nodiscard]] Remedies outage_remedies(const api::StatusView& view);

@@ -9,6 +9,7 @@
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/autoscale_view.hpp"
 #include "agent/api/views/status_view.hpp"
+#include "agent/problems/problems.hpp"
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"
@@ -297,12 +298,23 @@ class Describer {
     }
   }
 
+  // Adds the outcome and the advice that the status gives for a lost host.
+  void add_loss(const std::string& name) {
+    api::StatusView all;
+    api::append(*all.mutable_hosts(), hosts_);
+    api::append(*all.mutable_resources(), resources_);
+    for (const problems::Problem& problem : problems::find_problems(all)) {
+      if (problem.subjects.size() > 1 || problem.subjects.front().key != "offline/" + name)
+        continue;
+      fact("", "outage", problem.text);
+      if (!problem.hint.empty()) view_.add_hints(problem.hint);
+    }
+  }
+
   api::DescribeView host(const HostView& it) {
     view_.set_kind("host");
     if (const api::HostRow* row = find_row(it.name)) host_row(*row);
-    if (it.state == HostState::lost && !it.confirmed_lost) {
-      view_.add_hints("if the host is powered off, run: agentctl host confirm-lost " + it.name);
-    }
+    if (it.state == HostState::lost) add_loss(it.name);
     if (!it.inventory_known) return std::move(view_);
     fact("", it.disk_health.stalled ? "disk" : "hypervisor",
          it.hypervisor_answers ? "responding" : "not responding: " + it.hypervisor_error);

@@ -80,7 +80,10 @@ void keep_scope(const Identity& identity, StatusView& view) {
   view.clear_clouds();
   view.clear_failing_notify_targets();
   view.clear_failover_capacity();
-  for (HostRow& host : *view.mutable_hosts()) host.clear_reason();
+  for (HostRow& host : *view.mutable_hosts()) {
+    host.clear_reason();
+    host.clear_last_instances();
+  }
 }
 
 // A root disk without `disk_size` has the size of its image, which only a replicated disk reports.
@@ -191,6 +194,7 @@ void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
     add_autoscale_rows(still.autoscaling(), WithHistory::no, *view->mutable_resources());
     if (forecasts != LossForecasts::for_problems)
       add_drills_and_rehearsals(still.jobs().records(), *view);
+    add_recent_history(still.recent_history(), *view);
     add_backup_summaries(still, still.wall_seconds(), *view->mutable_resources());
     compute_aside(
         call, still, Lane::status, give_up,

@@ -21,26 +21,30 @@ std::string name_of(HostId id, const std::vector<HostFacts>& hosts) {
 }
 
 // Indexed by FencingStatus.
-constexpr struct {
-  api::Fencing::Value value;
-  const char* explanation;
-} fencing_statuses[] = {
-    {api::Fencing::lease_expired, "its lease has expired, so its guarded VMs are paused"},
-    {api::Fencing::disks_released,
-     "its lease has expired, so its guarded VMs are fenced and its shared disks are released"},
-    {api::Fencing::fenced, "its fence agent has powered it off"}};
+constexpr api::Fencing::Value fencing_statuses[] = {
+    api::Fencing::lease_expired, api::Fencing::disks_released, api::Fencing::fenced};
 static_assert(std::ssize(fencing_statuses) == static_cast<int>(FencingStatus::proven) + 1);
 
 api::Fencing::Value fencing_status_of(const HostFacts& host) {
   if (host.added) return api::Fencing::never_seen;
   if (host.confirmed_lost) return api::Fencing::confirmed;
   if (host.state != HostState::lost) return api::Fencing::none;
-  return fencing_statuses[static_cast<int>(host.fencing_status)].value;
+  return fencing_statuses[static_cast<int>(host.fencing_status)];
+}
+
+// Returns "09:53 UTC", preceded by the date unless the time is recent.
+std::string format_time_of_day(std::int64_t seconds, std::int64_t now) {
+  constexpr std::int64_t recent_seconds = 12 * 60 * 60;
+  const std::string text = format_wall_time(seconds);
+  const std::size_t separator = text.find('T');
+  return (now - seconds < recent_seconds ? "" : text.substr(0, separator) + " ") +
+         text.substr(separator + 1, 5) + " UTC";
 }
 
 // Adds the reason of a host that is unreachable or lost.
 void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report* report,
-                         Duration unreachable_for) {
+                         Duration unreachable_for, const RecentHistory::Host& history,
+                         std::int64_t now) {
   if (host.added) {
     return add_reason(
         row, api::HostReason::never_seen,
@@ -57,8 +61,13 @@ void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report*
     add_reason(row, api::HostReason::unreachable, text);
   };
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(unreachable_for).count();
-  add(seconds > 0 ? "no heartbeat for " + std::to_string(seconds) + " s"
-                  : "no heartbeat since the last election");
+  if (host.state == HostState::lost && history.down_since != 0) {
+    add("down since " + format_time_of_day(history.down_since, now));
+    row.set_down_since(format_wall_time(history.down_since));
+    for (const InstanceName& name : history.instances) row.add_last_instances(name.value);
+  } else {
+    add(seconds > 0 ? "no heartbeat for " + std::to_string(seconds) + " s" : "no heartbeat");
+  }
   if (host.state == HostState::unreachable && report != nullptr && !report->guard_error.empty()) {
     add("its guard was not running, so it cannot fence itself; if it is powered off, run: agentctl "
         "host confirm-lost " +
@@ -66,8 +75,7 @@ void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report*
     row.set_reason_has_advice(true);
   }
   if (host.confirmed_lost) return add("an administrator confirmed that it is down");
-  if (host.state == HostState::lost)
-    add(fencing_statuses[static_cast<int>(host.fencing_status)].explanation);
+  if (row.fencing_status() == api::Fencing::fenced) add("its fence agent has powered it off");
 }
 
 // Returns the API's enumerator that has the same word as one of the model's.
@@ -172,7 +180,8 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error) {
 }
 
 api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                      const PollError& hypervisor_error, Duration unreachable_for) {
+                      const PollError& hypervisor_error, Duration unreachable_for,
+                      const RecentHistory::Host& history, std::int64_t now) {
   api::HostRow row;
   row.set_id(host.id.value);
   row.set_name(host.name);
@@ -185,7 +194,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_address(host.address);
   if (unreachable_or_lost) {
     row.set_fencing_status(fencing_status_of(host));
-    explain_unreachable(row, host, report, unreachable_for);
+    explain_unreachable(row, host, report, unreachable_for, history, now);
   } else if (host.vacated) {
     add_reason(row, api::HostReason::agent_stopped,
                "it runs no VMs, and takes them again when it or its agent is started");
@@ -222,6 +231,18 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_cpus_total(report->capacity.cpus_total);
   row.set_cpus_free(report->capacity.cpus_free);
   return row;
+}
+
+void add_recent_history(const RecentHistory& history, api::StatusView& view) {
+  for (api::ResourceRow& resource : *view.mutable_resources()) {
+    if (history.failing_over.contains({resource.name()})) resource.set_failing_over(true);
+    for (api::InstanceRow& row : *resource.mutable_instances()) {
+      const RecentHistory::Repairs* repairs = find_value(history.repairs, {row.name()});
+      if (repairs == nullptr) continue;
+      row.set_repairs(repairs->count);
+      row.set_last_repair(repairs->last);
+    }
+  }
 }
 
 std::string describe_network(const NetworkState& state) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/leader/recent_history.hpp"
 #include "agent/links/link_state.hpp"
 #include "agent/proto/api.pb.h"
 #include "monitor/inventory/inventory.hpp"
@@ -24,9 +25,14 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] std::string rival_cluster(const std::string& host);
 
 // `report` is the host's last report, or null. `hypervisor_error` says why there is no current one.
-// `unreachable_for` is how long the host has been unreachable, or zero if that is unknown.
+// `unreachable_for` is how long the host has been unreachable, or zero if that is unknown. `now` is
+// in seconds since 1970, and matters only with a `history`.
 [[nodiscard]] api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                                    const PollError& hypervisor_error, Duration unreachable_for);
+                                    const PollError& hypervisor_error, Duration unreachable_for,
+                                    const RecentHistory::Host& history = {}, std::int64_t now = 0);
+
+// Adds the failovers and repairs to the rows of the resources.
+void add_recent_history(const RecentHistory& history, api::StatusView& view);
 
 // Adds the redundant links to the rows, with a reason for each failed or missing one.
 void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,

@@ -121,6 +121,9 @@ struct ControllerContext {
 // predicted.
 [[nodiscard]] std::unique_ptr<Controller> make_recovery_times_controller(
     const ControllerContext& context, const Leader& leader);
+// Keeps Leader::recent_history().
+[[nodiscard]] std::unique_ptr<Controller> make_recent_history_controller(
+    const ControllerContext& context, Leader& leader);
 // Fills in ClusterState::deletions, and forgets each deleted resource whose disks are gone.
 [[nodiscard]] std::unique_ptr<Controller> make_deletions_controller(
     const ControllerContext& context, const Leader& leader);
