@@ -1,6 +1,7 @@
 #include "agent/convergence/progress.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "agent/convergence/rows.hpp"
 #include "agent/proto/json.hpp"
@@ -88,6 +89,30 @@ std::string progress_line(const api::InstanceRow& instance, const std::string& r
 
 }  // namespace
 
+// The count begins again under a new leader.
+void Progress::update_repairs(const api::InstanceRow& instance, std::vector<std::string>& lines) {
+  std::uint32_t& last =
+      repair_counts_.try_emplace(instance.name(), instance.repairs()).first->second;
+  if (std::exchange(last, instance.repairs()) == instance.repairs() || instance.repairs() == 0)
+    return;
+  repairs_.push_back(instance.last_repair());
+  lines.push_back("warning: " + instance.last_repair());
+}
+
+bool Progress::update_guest(const api::InstanceRow& instance, Duration elapsed,
+                            std::vector<std::string>& lines) {
+  if (!needs_guests_ || !instance.guest_booting()) return false;
+  const auto [entry, is_new] = guests_awaited_.try_emplace(instance.name(), elapsed);
+  if (is_new) lines.push_back(instance.name() + ": waiting for the guest to boot");
+  std::optional<Duration>& since = entry->second;
+  if (since && elapsed - *since >= guest_agent_timeout) {
+    lines.push_back("warning: the guest agent of " + instance.name() +
+                    " has not responded; see: agentctl logs " + instance.name());
+    since.reset();
+  }
+  return since.has_value();
+}
+
 void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines) {
   if (!instance.has_replication()) return;
   const api::ReplicationRow& disk = instance.replication();
@@ -120,7 +145,9 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   } else if (goal_was_shown_.contains(resource.name())) {
     superseded_ = resource.name();
   }
+  bool awaits_guest = false;
   for (const api::InstanceRow& instance : resource.instances()) {
+    update_repairs(instance, lines);
     std::string& last = states_[instance.name()];
     const std::string reason = notable_reason(instance);
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
@@ -136,6 +163,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     last = state;
     if (goal == Ensure::running) update_disk(instance, lines);
     update_standby(instance, lines);
+    if (update_guest(instance, elapsed, lines)) awaits_guest = true;
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
@@ -145,12 +173,13 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   const bool boots_standby =
       needs_replicas_ && std::ranges::any_of(resource.instances(), awaits_standby);
-  if ((has_reached(resource, goal) && !boots_standby) ||
-      (!needs_replicas_ && lacks_only_replicas(resource)))
+  if (!awaits_guest && ((has_reached(resource, goal) && !boots_standby) ||
+                        (!needs_replicas_ && lacks_only_replicas(resource))))
     return;
-  open_[resource.name()] = {
-      boots_standby ? "waiting for a standby to boot" : api::word(resource.state()),
-      resource.instances()};
+  open_[resource.name()] = {boots_standby  ? "waiting for a standby to boot"
+                            : awaits_guest ? "waiting for a guest to boot"
+                                           : api::word(resource.state()),
+                            resource.instances()};
   if (!resource.quarantine().empty()) {
     is_quarantined_ = true;
     failure_ = resource.name() + " is quarantined: " + resource.quarantine();
@@ -166,7 +195,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
         return instance.state() == api::InstanceState::failed ||
                parse_reason_code(instance.reason_code()) == ReasonCode::update_stopped;
       });
-  if (!has_failed && !has_stopped && !lacks_only_replicas(resource)) {
+  if (!has_failed && !has_stopped && (awaits_guest || !lacks_only_replicas(resource))) {
     failed_since_.erase(resource.name());
     return;
   }

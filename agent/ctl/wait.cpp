@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "agent/ctl/output/format.hpp"
+#include "resources/common/text.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -122,18 +123,22 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
                             ? "already stored; to see the progress, run: agentctl status\n"
                             : "stored; to see the progress, run: agentctl status\n");
   }
-  Progress progress(goals, options.needs_replicas);
+  Progress progress(goals, options.needs_replicas, options.needs_guests);
   const auto begin = std::chrono::steady_clock::now();
   answer.set_outcome(await_goals(context, options, progress));
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.set_waited_s(std::chrono::duration<double>(waited).count());
+  api::append(*answer.mutable_repairs(), progress.repairs());
   if (answer.outcome() == api::ApplyOutcome::converged) {
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
     for (const auto& [name, goal] : goals)
       text +=
           name + ": " + reached_text(progress.stays_stopped(name) ? Ensure::stopped : goal) + "\n";
-    return print_answer(context, answer, text + "done in " + std::to_string(s) + " s\n");
+    text += "done in " + std::to_string(s) + " s";
+    if (!progress.repairs().empty())
+      text += ", after " + counted(progress.repairs().size(), "repair") + "; see: agentctl events";
+    return print_answer(context, answer, text + "\n");
   }
   for (const std::string& line : progress.open()) context.err << line << "\n";
   context.err << context.subcommand << " failed: "

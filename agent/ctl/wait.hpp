@@ -20,8 +20,8 @@ using convergence::Progress;
 // The options of a subcommand that changes something and then waits for the result.
 struct WaitOptions {
   bool no_wait = false;
-  std::chrono::seconds timeout{600};  // Zero waits forever.
-  bool needs_replicas = true;         // See Progress.
+  std::chrono::seconds timeout{600};                 // Zero waits forever.
+  bool needs_replicas = true, needs_guests = false;  // See Progress.
 };
 
 [[nodiscard]] Option no_wait_option(WaitOptions& options);

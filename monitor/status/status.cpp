@@ -322,6 +322,9 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
+    status.is_guest_booting = status.state == InstanceState::running &&
+                              copy->spec.access == GuestAccess::qemu_agent &&
+                              copy->readiness == Readiness::booting;
     status.is_empty_after_failover = may_restart_on_empty_disk(instance);
     if (!status.host) status.bound_to = find_binding_host(instance, copies);
     if (needs_replica_host(instance)) add_redundancy(copy, status);
@@ -496,6 +499,13 @@ class Reporter {
 
   static Health health_of(const DesiredResource& desired, const Instance& instance,
                           const Observed& copy) {
+    // A VM without scripts and checks has no service that could fail while its guest responds.
+    const auto has_service = [&](const RoleName& name) {
+      const RoleType& role = *desired.type->role(name);
+      return role.start || role.check;
+    };
+    if (std::ranges::none_of(instance.roles, has_service))
+      return copy.run == RunState::running && copy.is_up() ? Health::passing : Health::unknown;
     bool passing = false, unknown = false, flapping = false;
     for (const RoleName& name : instance.roles) {
       if (!desired.type->role(name)->check) continue;

@@ -79,6 +79,7 @@ struct InstanceStatus {
   std::optional<StandbyStatus> standby{};  // Set if it is to run with a standby.
   bool is_overdue = false;                 // See overdue.hpp.
   bool is_empty_after_failover = false;
+  bool is_guest_booting = false;     // It is `running`, and its guest agent has yet to respond.
   std::optional<HostId> bound_to{};  // While it has no VM: the host that it needs for its disk.
   std::string rescue_cd{};           // VmSpec::rescue_cd of its VM.
 };

@@ -375,6 +375,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_load(instance.load);
       made.set_rescue_cd(instance.rescue_cd);
       made.set_empty_after_failover(instance.is_empty_after_failover);
+      if (instance.is_guest_booting) made.set_guest_booting(true);
       if (instance.bound_to) made.set_bound_to(name_of(*instance.bound_to, hosts));
       if (instance.redundancy) {
         *made.mutable_replication() = replication_row(*instance.redundancy, hosts);
