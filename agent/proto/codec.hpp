@@ -123,6 +123,7 @@ struct Revision {
   std::string what;                  // As in api::RevisionRow::change.
   std::vector<std::string> details;  // Difference::details
   Resource resource;                 // Without its secrets.
+  std::vector<std::string> diff{};   // Difference::diff
 };
 
 }  // namespace cierzo

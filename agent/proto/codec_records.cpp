@@ -57,6 +57,7 @@ void describe(Table<Revision>& table) {
   table.add("who", &Revision::who, note);
   table.add("what", &Revision::what, note);
   table.add("details", &Revision::details, note);
+  table.add("diff", &Revision::diff, note);
 }
 
 void describe(Table<StoppedHostRecord>& table) {

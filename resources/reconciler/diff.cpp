@@ -5,7 +5,6 @@
 #include <iterator>
 #include <map>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "manifests/join.hpp"
@@ -21,6 +20,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/script_changes.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/storage/records.hpp"
 
@@ -183,20 +183,6 @@ std::vector<std::string> details_of_new(const Resource& resource) {
   return lines;
 }
 
-// A role that the manifest defines begins with a generated `count`, which follows only from the
-// form of its addresses (schema/inline_roles.cpp).
-auto files_without_role_counts(const Type& type) {
-  auto files = type.files;
-  if (!files.contains(roles_file)) return files;
-  std::istringstream lines(std::exchange(files[roles_file], {}));
-  for (std::string line; std::getline(lines, line);) {
-    if (const std::size_t at = line.find('{'); at != line.npos)
-      line.erase(at, line.find_first_of(",}", at) - at);
-    files[roles_file] += line + "\n";
-  }
-  return files;
-}
-
 std::vector<std::string> details_of(const DesiredResource& from, const DesiredResource& to) {
   const Resource &before = *from.resource, &after = *to.resource;
   Details details;
@@ -267,12 +253,16 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
   }
   details.compare_all(old_attributes, new_attributes, false);
   details.compare_all(print_attributes(before, true), print_attributes(after, true), true);
-  if (before.type_digest != after.type_digest &&
-      (details.lines.empty() ||
-       files_without_role_counts(*from.type) != files_without_role_counts(*to.type))) {
-    details.lines.push_back("type or scripts: changed");
-  }
   return std::move(details.lines);
+}
+
+void add_script_changes(const DesiredResource& before, const DesiredResource& after,
+                        Difference& to) {
+  ScriptChanges changes = compare_scripts(before, after);
+  std::ranges::move(changes.summary, std::back_inserter(to.details));
+  to.diff = std::move(changes.diff);
+  if (to.details.empty() && before.resource->type_digest != after.resource->type_digest)
+    to.details.push_back("role settings: changed");
 }
 
 using ByName = std::map<InstanceName, const Instance*>;
@@ -600,6 +590,7 @@ bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instan
 Difference difference(const DesiredResource* before, const DesiredResource& after,
                       const ClusterState& cluster) {
   Difference made{before ? details_of(*before, after) : details_of_new(*after.resource), {}};
+  if (before) add_script_changes(*before, after, made);
   if (before) add_effects(*before, after, cluster, made);
   if (before) add_identity_effects(*before, after, made);
   if (before) add_rollout_effects(*before, after, made);

@@ -16,6 +16,7 @@ struct Difference {
   bool is_disruptive = false;        // VMs are restarted or removed, or billed ones are launched.
   // The running VMs that need a restart: those that get it now, and those that wait for the next.
   std::vector<std::string> restarts{}, deferred{};
+  std::vector<std::string> diff{};  // ScriptChanges::diff
 };
 
 // `before` is null for a new resource. `cluster` tells which instances run in a cloud, and matters

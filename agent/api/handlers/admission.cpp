@@ -448,6 +448,7 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   }
   const Difference changed = difference(before, after, cluster);
   api::append(*row.mutable_details(), changed.details);
+  api::append(*row.mutable_diff(), changed.diff);
   api::append(*row.mutable_effects(), changed.effects);
   api::append(*row.mutable_restarts(), changed.restarts);
   api::append(*row.mutable_deferred(), changed.deferred);

@@ -514,7 +514,8 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
                        admission.user,
                        revision_change(requested, row),
                        {row.details().begin(), row.details().end()},
-                       std::move(resource)});
+                       std::move(resource),
+                       {row.diff().begin(), row.diff().end()}});
   }
   if (!changed.empty()) {
     for (auto& change : revise(catalog, std::move(changed))) {
@@ -604,6 +605,10 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
   append(*view.mutable_warnings(),
          cluster_warnings(std::move(after), made.resources, about_backups));
   append(*view.mutable_changes(), made.changes);
+  // A reader could otherwise get each script by planning its removal.
+  if (admission.identity.role < Role::operating) {
+    for (ChangeRow& row : *view.mutable_changes()) row.clear_diff();
+  }
   return view;
 }
 

@@ -436,23 +436,26 @@ void get_outputs(const Call& call, Leader& leader) {
 }
 
 void get_history(const Call& call) {
-  answer_aside(call, Lane::status, [name = call.target.name, catalog = call.cluster.committed()] {
-    const std::vector<Revision> revisions = history_of(catalog, {name});
-    if (revisions.empty()) {
-      return not_found("there is no history for " + name,
-                       "list the resources with: agentctl status");
-    }
-    HistoryView view;
-    for (const Revision& one : revisions) {
-      RevisionRow& row = *view.add_revisions();
-      row.set_revision(one.number);
-      row.set_time(one.time);
-      row.set_user(one.who);
-      row.set_change(one.what);
-      append(*row.mutable_details(), one.details);
-    }
-    return ApiResponse{200, to_json(view)};
-  });
+  answer_aside(call, Lane::status,
+               [name = call.target.name, catalog = call.cluster.committed(),
+                may_read_scripts = call.request.identity.role >= Role::operating] {
+                 const std::vector<Revision> revisions = history_of(catalog, {name});
+                 if (revisions.empty()) {
+                   return not_found("there is no history for " + name,
+                                    "list the resources with: agentctl status");
+                 }
+                 HistoryView view;
+                 for (const Revision& one : revisions) {
+                   RevisionRow& row = *view.add_revisions();
+                   row.set_revision(one.number);
+                   row.set_time(one.time);
+                   row.set_user(one.who);
+                   row.set_change(one.what);
+                   append(*row.mutable_details(), one.details);
+                   if (may_read_scripts) append(*row.mutable_diff(), one.diff);
+                 }
+                 return ApiResponse{200, to_json(view)};
+               });
 }
 
 }  // namespace cierzo::api

@@ -12,6 +12,7 @@ std::string show_history(const api::HistoryView& view) {
   for (const api::RevisionRow& one : view.revisions()) {
     rows.push_back({{std::to_string(one.revision())}, {one.time()}, {one.user()}, {one.change()}});
     for (const std::string& detail : one.details()) rows.push_back({{detail}});
+    for (const std::string& line : one.diff()) rows.push_back({{"  " + line}});
   }
   return table({{"REVISION"}, {"TIME"}, {"USER"}, {"CHANGE"}}, rows);
 }

@@ -48,6 +48,7 @@ std::string show_rows(const Changes& changes, bool is_plan) {
     std::replace(kind.begin(), kind.end(), '_', ' ');
     out += change.name() + ": " + kind + "\n";
     for (const std::string& detail : change.details()) out += "  " + detail + "\n";
+    for (const std::string& line : change.diff()) out += "    " + line + "\n";
     for (const api::RoleDiskRow& row : change.disks()) {
       if (!is_plan && change.change() == api::ChangeKind::unchanged) break;
       out += "  " + row.role() + " uses disk: " + row.disk() + " (" + row.reason() + ")\n";
