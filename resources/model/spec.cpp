@@ -16,6 +16,10 @@
 namespace cierzo {
 namespace {
 
+bool is_hashed(const BuiltInAttribute& attribute) {
+  return !attribute.is_live && (attribute.secret || attribute.shown_as != ShownAs::value);
+}
+
 std::string spec_value(const BuiltInAttribute& attribute, const VmSettings& vm) {
   std::string text = attribute.vm.print(vm);
   if (text.empty()) return std::string(attribute.if_empty);
@@ -23,8 +27,7 @@ std::string spec_value(const BuiltInAttribute& attribute, const VmSettings& vm) 
     std::ranges::replace(text, '\n', ' ');
     return text;
   }
-  const bool hashed = attribute.secret || attribute.shown_as != ShownAs::value;
-  return hashed ? sha256(text).substr(0, 16) : text;
+  return is_hashed(attribute) ? sha256(text).substr(0, 16) : text;
 }
 
 // The attributes of VmSpec::settings, with the values at which they are left out.
@@ -195,7 +198,13 @@ std::string spec_difference(const VmSpec& running, const VmSpec& wanted) {
   compare("disk", storage_traits(running.disk).name, storage_traits(wanted.disk).name);
   for (const auto& [attribute, omitted] : spec_attributes()) {
     const std::string key(attribute->restart_key);
-    compare(key, value_or(running.settings, key, omitted), value_or(wanted.settings, key, omitted));
+    const std::string was = value_or(running.settings, key, omitted),
+                      is = value_or(wanted.settings, key, omitted);
+    if (!is_hashed(*attribute)) {
+      compare(key, was, is);
+    } else if (was != is) {
+      changes.push_back(fmt::format("{} changed", attribute->name));
+    }
   }
   const auto size_of = [](const VmSpec& spec, const std::string& volume) {
     const std::uint64_t bytes = value_or(spec.disk_sizes, volume);
