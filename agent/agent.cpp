@@ -268,7 +268,9 @@ void Agent::received(HostId from, PeerMessage message) {
   if (const auto* election_message = std::get_if<election::Message>(&message)) {
     // Only the loss of this host lets its VMs fail over. (rule 37.8: agent restart on hung disks)
     if (worker_.cannot_fence_hung_vms() && reach_.probe_quorum_of_others()) return;
-    return election_.receive(from, *election_message);
+    election_.receive(from, *election_message);
+    if (node_.leader_term() && node_.leader_term()->owner == from) last_leader_message_ = now();
+    return;
   }
   Leader* leader = leadership_.leader();
   if (auto* report = std::get_if<Report>(&message)) {
@@ -392,11 +394,13 @@ void Agent::handle(const election::LeaderChanged& fact) {
     const std::string name = node_.members().name(fact.leader->owner);
     std::string text = name + " leads in term " + std::to_string(fact.leader->counter);
     if (leaderless_since_) {
-      const auto gap =
-          std::chrono::duration_cast<std::chrono::milliseconds>(now() - *leaderless_since_);
-      text += " (after " + std::to_string(gap.count()) + " ms without a leader)";
+      // A follower notices the loss of its leader only when the lease ends.
+      const std::chrono::duration<double> gap =
+          now() - last_leader_message_.value_or(*leaderless_since_);
+      text += fmt::format(" (after {:.1f} s without a leader)", gap.count());
     }
     leaderless_since_.reset();
+    last_leader_message_.reset();
     // Only the leader's own event is replicated.
     if (fact.leader->owner == config_.self) {
       events_.add("leader", name, text);

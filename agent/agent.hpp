@@ -159,6 +159,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   std::string networks_record_;             // As this host has stored it.
   std::optional<std::string> shared_text_;  // None until a leader has sent it.
   std::optional<Time> leaderless_since_;
+  std::optional<Time> last_leader_message_;         // None if this host was the last leader.
   std::map<std::string, std::string> host_events_;  // The last event of each host, by its name.
 };
 

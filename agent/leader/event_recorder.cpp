@@ -34,6 +34,35 @@ bool is_noteworthy(const std::optional<EventState>& before, const EventState& no
   return !about_to_start || before->state == InstanceState::running;
 }
 
+// Returns why a resource is degraded or has failed, such as ", because kv-n-1 is unhealthy". The
+// instance's own event has the details.
+std::string describe_impairment(const ResourceStatus& resource) {
+  if (resource.state != ResourceState::degraded && resource.state != ResourceState::failed)
+    return {};
+  if (resource.reason_code == ReasonCode::quarantined) return ", because it is not being managed";
+  std::vector<std::string> causes;
+  for (const InstanceStatus& instance : resource.instances) {
+    const std::string& name = instance.name.value;
+    if (instance.state == InstanceState::unknown) {
+      causes.push_back("the state of " + name + " is unknown");
+    } else if (instance.state == InstanceState::failed) {
+      causes.push_back(name + " has failed");
+    } else if (is_unhealthy(instance.health)) {
+      causes.push_back(name + " is unhealthy");
+    } else if (instance.is_faulty && instance.state == InstanceState::pending) {
+      causes.push_back(name + " cannot start");
+    } else if (instance.is_faulty || instance.reason.code == ReasonCode::resize_blocked ||
+               instance.reason.code == ReasonCode::health_check_unknown) {
+      causes.push_back("of " + name + ": " + instance.reason.text);
+    } else if (instance.host && instance.redundancy && instance.redundancy->blocked) {
+      causes.push_back("the disk of " + name + " has no replica");
+    }
+  }
+  if (causes.empty()) return {};
+  return ", because " + causes.front() +
+         (causes.size() > 1 ? " (and " + std::to_string(causes.size() - 1) + " more)" : "");
+}
+
 std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
   std::map<RoleKey, Outputs> all;
   for (const auto& [name, resource] : desired.resources()) {
@@ -229,7 +258,8 @@ void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status
         resource.state == ResourceState::running || resource.state == ResourceState::stopped;
     if (is_new ? steady : !changed) continue;
     deps_.events.add("resource", resource.name.value,
-                     resource.type + " " + resource.name.value + ": " + to_string(resource.state));
+                     resource.type + " " + resource.name.value + ": " + to_string(resource.state) +
+                         describe_impairment(resource));
   }
   // Everything in `status` has an entry now, so any further entry belongs to something deleted.
   if (instance_states_.size() != instances || resource_states_.size() != status.size())

@@ -128,6 +128,15 @@ bool is_about(const Event& event, const std::string& name,
   if (event.subject == name || names(event.message, name)) return true;
   if (const auto owner = owners.find(event.subject); owner != owners.end())
     return owner->second == name;
+  if (const auto owner = owners.find(name);
+      owner != owners.end() && owner->second == event.subject) {
+    // A backup or a snapshot covers each VM of its resource, unless its event names other ones.
+    const auto is_named = [&](const auto& other) {
+      return other.second == event.subject && names(event.message, other.first);
+    };
+    return (event.kind == "job" || event.kind.starts_with("backup")) &&
+           std::ranges::none_of(owners, is_named);
+  }
   if (!event.subject.starts_with(name + "-")) return false;
   return std::ranges::none_of(resources, [&](const std::string& other) {
     return other.size() > name.size() &&
