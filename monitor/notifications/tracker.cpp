@@ -221,7 +221,9 @@ Message Tracker::compose(const Observation& observation, Time now) const {
     const bool is_ending = track.last_seen != now && !track.ended_at;
     awaits_end = awaits_end || (track.phase == Phase::sent && is_ending);
   }
+  std::map<std::string, std::string> titles;  // They may have changed since they were sent.
   for (const Problem& problem : observation.problems) {
+    for (const Subject& subject : problem.subjects) titles[subject.key] = subject.title;
     const auto is_due = [&](const Subject& one) { return tracks_.at(one.key).phase == Phase::due; };
     // The message about a host failure also has the younger problems, which it has likely caused.
     if (!has_outage && std::ranges::none_of(problem.subjects, is_due)) continue;
@@ -239,8 +241,9 @@ Message Tracker::compose(const Observation& observation, Time now) const {
       const Message::Ended ended{
           {key, track.title}, track.last_seen - track.since, track.phase == Phase::sent};
       message.ended.insert(track.is_outage ? message.ended.begin() : message.ended.end(), ended);
-    } else if (track.phase == Phase::sent) {
-      message.open.push_back(track.title);
+    } else if (track.phase == Phase::sent && track.last_seen == now) {
+      // A problem that is about to be reported as resolved is no longer open.
+      message.open.push_back(value_or(titles, key, track.title));
     }
   }
   return message;
