@@ -42,6 +42,7 @@ class DataProblems {
 
   void add_for(const Instance& instance, ResourceRow& row) const {
     add_expiring_snapshots(instance, row);
+    add_unreplicated_snapshots(instance, row);
     const Observed* vm = index_.copies(instance).current_vm();
     const HostView* host = vm ? index_.host(vm->host) : nullptr;
     // The disks of a VM that is being removed may be gone before its last report.
@@ -136,6 +137,36 @@ class DataProblems {
                        "; to give it up, run: agentctl snapshot delete " + row.name() + " " +
                        *name);
     }
+  }
+
+  // A new replica gets no snapshots, so they stay unprotected after a failover or a drain. A disk
+  // without a replica is a problem of its own.
+  void add_unreplicated_snapshots(const Instance& instance, ResourceRow& row) const {
+    if (!cluster_.snapshots || cluster_.snapshots->names.empty() ||
+        cluster_.snapshots->busy.contains(instance.resource))
+      return;
+    const DiskRecord record = value_or(cluster_.disk_records, instance.name);
+    if (find_replicas_in_sync(index_, record).empty()) return;
+    std::map<std::string, std::set<std::string>> hosts;  // By the name of the snapshot.
+    for (const SnapshotCopy& copy : find_snapshot_copies(cluster_, index_, instance, record)) {
+      for (const auto& [id, files] : copy.holder->snapshots) {
+        const std::string* name = find_value(cluster_.snapshots->names, id);
+        if (name && copy.has(id) && copy.host->state != cierzo::HostState::lost)
+          hosts[*name].insert(copy.host->name);
+      }
+    }
+    std::erase_if(hosts, [](const auto& entry) { return entry.second.size() > 1; });
+    if (hosts.empty()) return;
+    ProblemRow& problem = *row.add_data_problems();
+    problem.set_key("unreplicated-snapshot/" + instance.name.value);
+    problem.set_title(instance.name.value + " has snapshots without a second copy");
+    problem.set_text(manifests::join(hosts, ", ", [](const auto& entry) {
+      return "snapshot " + entry.first + " is only on " + *entry.second.begin();
+    }));
+    problem.set_hint(
+        "a new replica gets only later snapshots. Take one with: agentctl snapshot create " +
+        row.name() + " NAME; if the old one is no longer needed, run: agentctl snapshot delete " +
+        row.name() + " " + hosts.begin()->first);
   }
 
   const ClusterState& cluster_;
