@@ -49,16 +49,14 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::image_path_missing:
     case ReasonCode::image_unusable:
       return {{"import_image"}};
-    case ReasonCode::disk_unavailable:
+    case ReasonCode::disk_unavailable: {
       // The host of a released VM must be confirmed lost first, which its own problem offers.
       if (instance.state() == api::InstanceState::unknown) return {};
-      if (instance.has_replication()) {
-        // The planner withholds that advice while a current replica is within reach.
-        if (instance.reason().find("disk abandon") == std::string::npos)
-          return {{"promote_disk", {name}}};
-        return {{"promote_disk", {name}}, {"abandon_disk", {name}}};
-      }
-      [[fallthrough]];
+      Remedies made;
+      if (instance.has_replication()) made.push_back({"promote_disk", {name}});
+      if (instance.advises_abandon()) made.push_back({"abandon_disk", {name}});
+      return made;
+    }
     case ReasonCode::storage_mismatch:
       return {{"abandon_disk", {name}}};
     case ReasonCode::out_of_space:

@@ -102,6 +102,7 @@ ReasonCode parse_reason_code(std::string_view name) {
 void append(Reason& reason, const Reason& more) {
   if (more.empty()) return;
   if (helpfulness(more.code) > helpfulness(reason.code)) reason.code = more.code;
+  reason.advises_abandon = reason.advises_abandon || more.advises_abandon;
   if (!reason.empty()) reason.text += "; ";
   reason.text += more.text;
 }

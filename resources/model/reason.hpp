@@ -95,6 +95,8 @@ enum class ReasonCode {
 struct Reason {
   ReasonCode code = ReasonCode::none;
   std::string text{};
+  // The text advises `agentctl disk abandon`, because no current copy of the disk is within reach.
+  bool advises_abandon = false;
   [[nodiscard]] bool empty() const { return text.empty(); }
 };
 

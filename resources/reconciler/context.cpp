@@ -176,6 +176,13 @@ Decision Context::block(const InstanceName& instance, ReasonCode code, std::stri
   return Decision(Decision::Kind::wait);
 }
 
+Decision Context::block_for_disk(const InstanceName& instance, std::string text,
+                                 bool advises_abandon) {
+  const Decision decision = block(instance, ReasonCode::disk_unavailable, std::move(text));
+  plan.blocked.back().reason.advises_abandon = advises_abandon;
+  return decision;
+}
+
 Decision Context::block_in_mass_failure(const Subject& s) {
   if (!mass_failure.on || !s.copies.lost_unconfirmed) return Decision::pass();
   return block(s.name, ReasonCode::mass_failure, mass_failure.reason);

@@ -93,6 +93,8 @@ class Context {
   Decision wait_for_command(const Action& sent);
   // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.
   Decision block(const InstanceName& instance, ReasonCode code, std::string text);
+  // Blocks an instance whose disk is unavailable. `advises_abandon` is that of the Reason.
+  Decision block_for_disk(const InstanceName& instance, std::string text, bool advises_abandon);
   // Blocks the instance if mass-failure protection forbids its failover.
   // (rule 19: mass-failure protection)
   Decision block_in_mass_failure(const Subject& s);

@@ -370,6 +370,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       if (instance.incarnation) made.set_incarnation(to_string(*instance.incarnation));
       made.set_reason(instance.reason.text);
       made.set_reason_code(to_string(instance.reason.code));
+      made.set_advises_abandon(instance.reason.advises_abandon);
       made.set_overdue(instance.is_overdue);
       made.set_reason_has_advice(includes_advice(instance.reason.code));
       made.set_load(instance.load);

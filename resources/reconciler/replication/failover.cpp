@@ -154,11 +154,12 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   }
   const HostView* host = ctx.index.host(record.next_host);
   if (host->state == HostState::lost) {
-    return ctx.block(s.name, ReasonCode::disk_unavailable,
-                     "its replica was being promoted on " + host->name +
-                         ", which is lost. Bring back that host or " +
-                         ctx.index.host_name(record.host) +
-                         ", or give up that copy: agentctl disk abandon " + s.name.value);
+    return ctx.block_for_disk(s.name,
+                              "its replica was being promoted on " + host->name +
+                                  ", which is lost. Bring back that host or " +
+                                  ctx.index.host_name(record.host) +
+                                  ", or give up that copy: agentctl disk abandon " + s.name.value,
+                              true);
   }
   const HostView* primary = ctx.index.host(record.host);
   std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);

@@ -159,6 +159,8 @@ TEST(Status, TheOutputOfAGuestCannotChooseARemedy) {
                                             })pb");
   EXPECT_EQ(remedies_in(view), "retry db db-1; logs db-1; show_vm db-1; ");
   view.mutable_resources(0)->mutable_instances(0)->set_reason_code("disk_unavailable");
+  EXPECT_EQ(remedies_in(view), "logs db-1; show_vm db-1; ") << "the data may be safe";
+  view.mutable_resources(0)->mutable_instances(0)->set_advises_abandon(true);
   EXPECT_EQ(remedies_in(view), "abandon_disk db-1; logs db-1; show_vm db-1; ");
 }
 

@@ -46,8 +46,7 @@ std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId ho
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
   if (record.state == ReplicationState::in_sync)
-    return has_current_replica_in_reach(ctx, s) ? replica
-                                                : ", or give up the data: " + abandon + replica;
+    return ", or give up the data: " + abandon + replica;
   const Observed* older = s.copies.disks.empty() ? nullptr : s.copies.disks.front();
   const FormerCopy* copy = older ? find_by(record.former, &FormerCopy::host, older->host) : nullptr;
   if (copy && copy->is_disk && copy->host != host) {
@@ -101,9 +100,12 @@ Decision await_disk(Context& ctx, const Subject& s) {
     return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
                     "the instance is stateful, and that disk has its data");
   }
-  return ctx.block(s.name, ReasonCode::disk_unavailable,
-                   disk->where + "; the instance is stateful and needs that disk. Bring it back" +
-                       alternatives_to_disk(ctx, s, disk->host));
+  const bool is_data_safe = has_current_replica_in_reach(ctx, s);
+  return ctx.block_for_disk(
+      s.name,
+      disk->where + "; the instance is stateful and needs that disk. Bring it back" +
+          (is_data_safe ? replica_advice(ctx, s) : alternatives_to_disk(ctx, s, disk->host)),
+      !is_data_safe);
 }
 
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
@@ -113,12 +115,13 @@ Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk)
                                  : ". It also starts as soon as " +
                                        ctx.index.host_name(record.replication.replica) +
                                        " can run it on its replica";
-  const std::string last_resort = has_current_replica_in_reach(ctx, s)
-                                      ? ""
-                                      : ", or give up its data: " + abandon_command(s.name);
-  return ctx.block(s.name, ReasonCode::disk_unavailable,
-                   "its disk on " + ctx.index.host_name(disk.host) +
-                       " is not used: " + disk.start.error + ". Repair it" + last_resort + advice);
+  const bool is_data_safe = has_current_replica_in_reach(ctx, s);
+  const std::string last_resort =
+      is_data_safe ? "" : ", or give up its data: " + abandon_command(s.name);
+  return ctx.block_for_disk(s.name,
+                            "its disk on " + ctx.index.host_name(disk.host) + " is not used: " +
+                                disk.start.error + ". Repair it" + last_resort + advice,
+                            !is_data_safe);
 }
 
 Decision restore_disk(Context& ctx, const Subject& s) {
