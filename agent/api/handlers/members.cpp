@@ -5,6 +5,7 @@
 
 #include "agent/api/access/compromise.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/cluster/membership.hpp"
@@ -86,6 +87,16 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   return ties;
 }
 
+// Returns why the voters that remain after the host's removal would have no quorum; usually empty.
+std::string predict_quorum_loss_by_removal(const Call& call, HostId removed) {
+  FailoverFacts facts = failover_facts(call);
+  std::vector<election::Member> members = facts.members.all();
+  election::Member* member = find_by(members, &election::Member::id, removed);
+  if (!std::exchange(member->voter, false)) return {};
+  facts.members = election::Members(std::move(members));
+  return facts.quorum_loss_without({removed});
+}
+
 ChangeKind::Value change_kind(const HostChange& change) {
   if (change.action() == "add") return ChangeKind::added;
   if (change.action() == "remove") return ChangeKind::removed;
@@ -150,6 +161,12 @@ void make_host_change(const Call& call, Leader& leader, const HostChange& change
   MemberChange judged = validate_member_change(change, call.cluster.members(), [&](HostId host) {
     return usage_of(leader, call.cluster.hosts(), host);
   });
+  if (judged.errors.empty() && change.action() == "remove") {
+    if (std::string loss = predict_quorum_loss_by_removal(call, judged.leaving); !loss.empty()) {
+      judged.errors.push_back(std::move(loss));
+      judged.next = "bring the missing voters back, or remove them first; see: agentctl host list";
+    }
+  }
   if (!judged.errors.empty()) {
     // The usual advice is to bring the host back.
     if (change.compromised() && !change.force() && judged.leaving != HostId{} &&
