@@ -14,7 +14,7 @@ cierzo_library(schema schema schema/backup schema/checks schema/cloud schema/exp
   DEPENDS desired)
 cierzo_library(reconciler scheduler reconciler reconciler/steps reconciler/steps/migration
   reconciler/steps/storage reconciler/cloud reconciler/instances reconciler/replication reconciler/snapshots
-  reconciler/deletion reconciler/standby
+  reconciler/deletion reconciler/forecast reconciler/standby
   HOT DEPENDS desired)
 if(CIERZO_QUICK)
   # The planner is edited most often. Smaller, unoptimized units shorten that wait, and cost the

@@ -209,7 +209,7 @@ std::optional<Duration> RecoveryPredictor::recall(const Entry& entry, RecoveryPa
 }
 
 std::map<ResourceName, RecoveryTimeline> RecoveryPredictor::predict(
-    const std::set<HostId>& lost, const std::vector<LossEffect>& effects) const {
+    const std::vector<LossEffect>& effects) const {
   using State = RecoveryTimeline::State;
   Schedule schedule(*this);
   for (const LossEffect& effect : effects) {
@@ -225,16 +225,10 @@ std::map<ResourceName, RecoveryTimeline> RecoveryPredictor::predict(
     } else if (!outage.to) {
       outage.timeline = RecoveryTimeline{State::unknown, name + " would start in " + effect.to};
     }
-    const auto is_ready = [&](const HostedStandby& one) {
-      return one.standby->state == Standby::State::ready && one.standby->spec == instance.spec &&
-             StateIndex::answers(*one.host) && !lost.contains(one.host->id);
-    };
     const auto need = [&](RecoveryPart part) { outage.parts[part] = recall(*entry, part); };
     if (effect.is_unguarded) outage.parts[RecoveryPart::fencing] = std::nullopt;
     if (storage_traits(instance.disk).replicated) need(RecoveryPart::promotion);
-    need(instance.standby && std::ranges::any_of(index_.standbys(instance.name), is_ready)
-             ? RecoveryPart::takeover
-             : RecoveryPart::boot);
+    need(effect.uses_standby ? RecoveryPart::takeover : RecoveryPart::boot);
     need(RecoveryPart::start);
   }
   return schedule.finish();
@@ -254,6 +248,9 @@ RecoveryTimeline RecoveryPredictor::measure(const std::set<InstanceName>& instan
       // The VM runs, but nothing has shown the end of its boot.
       if (!start->parts.contains(RecoveryPart::start)) outage.parts.try_emplace(RecoveryPart::boot);
       outage.queued = start->began - gone_at;
+      // A drill kills the VM itself, so it says nothing about the fence agent.
+      if (entry->instance->on_isolation == OnIsolation::ignore)
+        outage.parts[RecoveryPart::fencing] = std::nullopt;
     } else {
       outage.timeline =
           RecoveryTimeline{RecoveryTimeline::State::unknown,

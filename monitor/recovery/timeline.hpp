@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "monitor/recovery/history.hpp"
-#include "monitor/status/failover_capacity.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/reconciler/forecast/host_loss.hpp"
 
 namespace cierzo {
 
@@ -47,10 +47,10 @@ class RecoveryPredictor {
  public:
   explicit RecoveryPredictor(const ClusterState& cluster);
 
-  // Predicts the recovery of each running resource that loses a VM. `effects` is
-  // simulate_host_loss() of these hosts, or a part of it.
+  // Predicts the recovery of each running resource that loses a VM. `effects` is the result of
+  // LossForecast::predict(), or a part of it.
   [[nodiscard]] std::map<ResourceName, RecoveryTimeline> predict(
-      const std::set<HostId>& lost, const std::vector<LossEffect>& effects) const;
+      const std::vector<LossEffect>& effects) const;
 
   // Returns the recovery that has followed the end of these VMs of one resource at `gone_at`. The
   // lease, the fencing and the delay are added as computed. It is unknown until this leader has

@@ -33,20 +33,14 @@ struct Placed {
 
 using Locations = std::vector<std::pair<Placed, HostId>>;
 
-// Returns the host's real state.
-HostState mark_as_lost(HostView& host) {
-  if (host.state != HostState::lost) host.is_loss_assumed = true;
-  return std::exchange(host.state, HostState::lost);
+void mark_as_lost(HostView& host) {
+  host.state = HostState::lost;
+  host.is_loss_assumed = true;
 }
 
-void restore_state(HostView& host, HostState real) {
-  host.state = real;
-  host.is_loss_assumed = false;
-}
-
-class LossSimulation {
+class CapacityCheck {
  public:
-  explicit LossSimulation(ClusterState& cluster)
+  explicit CapacityCheck(ClusterState& cluster)
       : cluster_(cluster),
         index_(cluster),
         ledger_(cluster, index_),
@@ -58,12 +52,6 @@ class LossSimulation {
   // With `try_all` it goes on to the other losses, which completes shortage().
   Reason first_without_capacity(std::size_t number, bool try_all = false);
   [[nodiscard]] const CapacityShortage& shortage() const { return shortage_; }
-  // Returns where the instances are now, by priority. Call it once, instead of
-  // place_all_instances().
-  Locations locate();
-  // Returns what the loss would do to these instances, and leaves the hosts as they were.
-  std::vector<LossEffect> try_loss(const Locations& all, const std::set<HostId>& lost);
-  [[nodiscard]] bool has_taken_too_long() const { return evaluations_ > evaluations_max; }
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -83,17 +71,12 @@ class LossSimulation {
   Reason lose(const std::vector<HostView*>& hosts, const std::string& zone = {});
   Reason describe_shortage(const std::string& loss, const std::vector<Placed>& unplaced,
                            const Reason& reason) const;
-  [[nodiscard]] HostId host_of(const Placed& placed) const;
   [[nodiscard]] bool is_gone(HostId id) const {
     return !index_.host(id) || index_.host(id)->state == HostState::lost;
   }
   void move_to(const Placed& placed, HostId host);
   void undo_moves();
-  std::vector<LossEffect> list_effects(const Locations& all, const std::set<HostId>& lost);
-  void fail_over(const Placed& placed, LossEffect& effect);
   const RecordedReplica* find_surviving_replica(const ReplicationRecord& record);
-  void fail_over_to_replica(const Placed& placed, std::map<HostId, FreeCapacity>& capacities,
-                            LossEffect& effect);
 
   ClusterState& cluster_;
   StateIndex index_;
@@ -110,17 +93,17 @@ class LossSimulation {
   CapacityShortage shortage_;
 };
 
-void LossSimulation::put(const Placed& placed, HostId on, int count) {
+void CapacityCheck::put(const Placed& placed, HostId on, int count) {
   for (const RoleName& role : placed.instance->roles) siblings_[placed.resource][role][on] += count;
 }
 
-void LossSimulation::move_to(const Placed& placed, HostId host) {
+void CapacityCheck::move_to(const Placed& placed, HostId host) {
   ledger_.take(host, *placed.instance);
   put(placed, host, 1);
   moved_.emplace_back(placed, host);
 }
 
-void LossSimulation::undo_moves() {
+void CapacityCheck::undo_moves() {
   for (const auto& [placed, host] : std::exchange(moved_, {})) {
     ledger_.give_back(host, *placed.instance);
     put(placed, host, -1);
@@ -129,7 +112,7 @@ void LossSimulation::undo_moves() {
 
 // True when the pool and the affinity rules allow a remaining host. Otherwise the manifest intends
 // the instance to wait for its host.
-bool LossSimulation::has_choice(const Instance& instance) const {
+bool CapacityCheck::has_choice(const Instance& instance) const {
   bool any_left = false;
   for (const HostView& host : cluster_.hosts) {
     if (host.state == HostState::lost) continue;
@@ -142,7 +125,7 @@ bool LossSimulation::has_choice(const Instance& instance) const {
 }
 
 // True when a remaining host can send the instance's image, or a lost one will have sent it.
-bool LossSimulation::can_fetch_image(const Instance& instance) const {
+bool CapacityCheck::can_fetch_image(const Instance& instance) const {
   return may_copy_image(instance) && std::ranges::any_of(cluster_.hosts, [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
            if (has_settled_ && host.is_loss_assumed && host.images.contains(instance.image))
@@ -152,7 +135,7 @@ bool LossSimulation::can_fetch_image(const Instance& instance) const {
          });
 }
 
-std::optional<HostId> LossSimulation::find_standby_host(const Instance& instance) const {
+std::optional<HostId> CapacityCheck::find_standby_host(const Instance& instance) const {
   if (!instance.standby) return std::nullopt;
   for (const HostedStandby& hosted : index_.standbys(instance.name)) {
     if (hosted.standby->state == Standby::State::ready && hosted.standby->spec == instance.spec &&
@@ -162,7 +145,7 @@ std::optional<HostId> LossSimulation::find_standby_host(const Instance& instance
   return std::nullopt;
 }
 
-Placement LossSimulation::find(const Placed& placed, bool is_new) {
+Placement CapacityCheck::find(const Placed& placed, bool is_new) {
   static const std::vector<const Observed*> nothing_failed;
   const Instance& instance = *placed.instance;
   PlacementRequest request{&instance, &siblings_[placed.resource][instance.roles.front()],
@@ -183,7 +166,7 @@ Placement LossSimulation::find(const Placed& placed, bool is_new) {
 
 // Counts the instance against the `max` of its cloud, or else of the first one that is not full.
 // Returns that cloud, or null if the instance cannot overflow.
-const Overflow* LossSimulation::put_in_cloud(const Placed& placed) {
+const Overflow* CapacityCheck::put_in_cloud(const Placed& placed) {
   const Resource& resource = *cluster_.desired[placed.resource].resource;
   const RoleName* role = find_overflow_role(resource, *placed.instance);
   if (!role) return nullptr;
@@ -199,7 +182,7 @@ const Overflow* LossSimulation::put_in_cloud(const Placed& placed) {
 }
 
 // A running instance without a replica does not count, because its own status reports that.
-void LossSimulation::add_replicated(const Placed& placed, HostId primary, bool is_new) {
+void CapacityCheck::add_replicated(const Placed& placed, HostId primary, bool is_new) {
   const Instance& instance = *placed.instance;
   const ReplicationRecord& record = ledger_.records().of(instance).replication;
   const HostView* host = has_replica(record) ? index_.host(record.replica) : nullptr;
@@ -222,8 +205,8 @@ void LossSimulation::add_replicated(const Placed& placed, HostId primary, bool i
 
 // Returns why the instance could not start on its replica. `capacities` has what earlier promotions
 // have left of the reserved memory.
-Reason LossSimulation::promote(const Instance& instance,
-                               std::map<HostId, FreeCapacity>& capacities) {
+Reason CapacityCheck::promote(const Instance& instance,
+                              std::map<HostId, FreeCapacity>& capacities) {
   const HostView* host = replica_hosts_.at(&instance);
   if (!host) return {ReasonCode::insufficient_capacity, "no host has capacity for its replica"};
   if (host->state == HostState::lost) {
@@ -247,8 +230,8 @@ Reason LossSimulation::promote(const Instance& instance,
   return {};
 }
 
-void LossSimulation::see(std::size_t resource, const Instance& instance,
-                         std::vector<Placed>& missing) {
+void CapacityCheck::see(std::size_t resource, const Instance& instance,
+                        std::vector<Placed>& missing) {
   const DesiredResource& desired = cluster_.desired[resource];
   const std::size_t which = static_cast<std::size_t>(&instance - desired.instances.data());
   const Copies copies = index_.copies(resource, which);
@@ -282,7 +265,7 @@ void LossSimulation::see(std::size_t resource, const Instance& instance,
   if (needs_replica_host(instance)) add_replicated(placed, *on, false);
 }
 
-bool LossSimulation::place_all_instances() {
+bool CapacityCheck::place_all_instances() {
   std::vector<Placed> missing;
   for (const std::size_t i : resource_indexes_by_priority(cluster_.desired)) {
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
@@ -325,7 +308,7 @@ bool LossSimulation::place_all_instances() {
   return true;
 }
 
-Reason LossSimulation::first_without_capacity(std::size_t number, bool try_all) {
+Reason CapacityCheck::first_without_capacity(std::size_t number, bool try_all) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
   for (HostView& host : cluster_.hosts) {
     if (host.state != HostState::online || host.maintenance || !placed_.contains(host.id)) continue;
@@ -362,7 +345,7 @@ Reason LossSimulation::first_without_capacity(std::size_t number, bool try_all) 
   return first;
 }
 
-Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::string& zone) {
+Reason CapacityCheck::lose(const std::vector<HostView*>& hosts, const std::string& zone) {
   std::vector<Placed> moving, unplaced;
   for (HostView* host : hosts) {
     mark_as_lost(*host);
@@ -408,180 +391,18 @@ Reason LossSimulation::lose(const std::vector<HostView*>& hosts, const std::stri
   if (lack.code == ReasonCode::insufficient_capacity) shortage_.why_unprotected = lack;
   undo_moves();
   for (HostView* host : hosts) {
-    restore_state(*host, HostState::online);
+    host->state = HostState::online;
+    host->is_loss_assumed = false;
     for (const Placed& placed : placed_[host->id]) put(placed, host->id, 1);
   }
   return lack;
 }
 
-// Returns the host that runs the instance or has its disk; zero if there is none.
-HostId LossSimulation::host_of(const Placed& placed) const {
-  const Instance& instance = *placed.instance;
-  const Observed* vm = index_.may_run(instance.name);
-  if (vm) return vm->host;
-  return has_local_data(instance) ? ledger_.records().of(instance).host : HostId{};
-}
-
-void LossSimulation::fail_over(const Placed& placed, LossEffect& effect) {
-  const Instance& instance = *placed.instance;
-  if (!fails_over(instance)) {
-    effect.kind = LossEffect::Kind::unavailable;
-    effect.reason = "its only disk is on " + effect.host;
-    return;
-  }
-  const bool keeps_disk = storage_traits(instance.disk).survives_host_loss;
-  effect.kind = keeps_disk ? LossEffect::Kind::restart : LossEffect::Kind::replace;
-  const Placement placement = find(placed);
-  if (placement.host) {
-    move_to(placed, placement.host->id);
-    effect.to = placement.host->name;
-  } else if (const Overflow* overflow = put_in_cloud(placed)) {
-    effect.to = "cloud " + overflow->cloud;
-  } else {
-    const bool is_data = placement.reason.code == ReasonCode::storage_mismatch;
-    effect.kind = is_data ? LossEffect::Kind::unavailable : LossEffect::Kind::no_host;
-    effect.reason = placement.reason.text;
-  }
-}
-
-const RecordedReplica* LossSimulation::find_surviving_replica(const ReplicationRecord& record) {
+const RecordedReplica* CapacityCheck::find_surviving_replica(const ReplicationRecord& record) {
   for (const RecordedReplica& one : record.replicas) {
     if (record.state == ReplicationState::in_sync && one.in_sync && !is_gone(one.host)) return &one;
   }
   return nullptr;
-}
-
-void LossSimulation::fail_over_to_replica(const Placed& placed,
-                                          std::map<HostId, FreeCapacity>& capacities,
-                                          LossEffect& effect) {
-  const ReplicationRecord& record = ledger_.records().of(*placed.instance).replication;
-  const RecordedReplica* survivor = find_surviving_replica(record);
-  effect.kind = LossEffect::Kind::unavailable;
-  if (record.state != ReplicationState::in_sync) {
-    effect.reason = "its disk is on " + effect.host + " and has no replica that is in sync";
-  } else if (!survivor) {
-    effect.reason =
-        "its disk is on " + effect.host + " and its replica on " + index_.host_name(record.replica);
-  } else {
-    const HostView& host = *index_.host(survivor->host);
-    replica_hosts_[placed.instance] = &host;
-    const FreeCapacity capacity = capacity_for_local_restart(*ledger_.of(host.id));
-    Reason lacks = why_host_cannot_run(capacity, *placed.instance);
-    if (lacks.code == ReasonCode::image_missing && can_fetch_image(*placed.instance)) {
-      lacks = why_host_cannot_run_given_image(capacity, *placed.instance);
-    }
-    std::string why = lacks.text;
-    if (why.empty()) why = ledger_.storage_problem(*placed.instance, host).text;
-    if (host.maintenance) why = "is in maintenance";
-    if (!pool_rank(*placed.instance, host)) why = "is not in its pool";
-    effect.reason = why.empty() ? promote(*placed.instance, capacities).text
-                                : "its replica is on " + host.name + ", which " + why;
-    effect.kind = effect.reason.empty() ? LossEffect::Kind::restart : LossEffect::Kind::no_host;
-    if (!effect.reason.empty()) return;
-    effect.to = host.name;
-    effect.reason = "its replica there is promoted";
-  }
-}
-
-Locations LossSimulation::locate() {
-  Locations all;
-  for (const std::size_t resource : resource_indexes_by_priority(cluster_.desired)) {
-    if (cluster_.desired[resource].resource->ensure == Ensure::absent) continue;
-    for (const Instance& instance : cluster_.desired[resource].instances) {
-      const Placed placed{resource, &instance};
-      const HostId host = all.emplace_back(placed, host_of(placed)).second;
-      if (find_launch(cluster_, instance.name)) (void)put_in_cloud(placed);
-      if (host != HostId{}) put(placed, host, 1);
-    }
-  }
-  // A takeover does not wait for the failover delay, so it precedes the others of its priority.
-  std::ranges::stable_sort(all, std::greater{}, [&](const auto& located) {
-    return std::pair(cluster_.desired[located.first.resource].resource->priority,
-                     find_standby_host(*located.first.instance).has_value());
-  });
-  // As in the planner, instances that can use a cloud leave the hosts to the others.
-  std::stable_partition(all.begin(), all.end(),
-                        [&](const auto& one) { return !overflow_of(one.first); });
-  return all;
-}
-
-std::vector<LossEffect> LossSimulation::try_loss(const Locations& all,
-                                                 const std::set<HostId>& lost) {
-  const auto count_lost_vms = [&](int count) {
-    for (const auto& [placed, host] : all) {
-      if (lost.contains(host)) put(placed, host, count);
-    }
-  };
-  const auto in_cloud = in_cloud_;
-  std::vector<std::pair<HostView*, HostState>> real;
-  for (HostView& host : cluster_.hosts) {
-    if (lost.contains(host.id)) real.emplace_back(&host, mark_as_lost(host));
-  }
-  ledger_.update_reserves();
-  count_lost_vms(-1);
-  std::vector<LossEffect> effects = list_effects(all, lost);
-  undo_moves();
-  count_lost_vms(1);
-  for (const auto& [host, state] : real) restore_state(*host, state);
-  in_cloud_ = in_cloud;
-  return effects;
-}
-
-std::vector<LossEffect> LossSimulation::list_effects(const Locations& all,
-                                                     const std::set<HostId>& lost) {
-  std::vector<LossEffect> effects;
-  std::vector<Placed> promoted;
-  std::vector<std::pair<Placed, std::size_t>> waiting;  // With the index of the effect.
-  std::map<HostId, FreeCapacity> for_promotions;
-  for (const auto& [placed, host] : all) {
-    const Instance& instance = *placed.instance;
-    const ReplicationRecord& record = ledger_.records().of(instance).replication;
-    if (host == HostId{}) continue;
-    LossEffect effect{instance.name, index_.host_name(host)};
-    const HostView* home = index_.host(host);
-    effect.is_unguarded =
-        instance.on_isolation == OnIsolation::ignore || (home && !home->guard_error.empty());
-    if (!lost.contains(host)) {
-      const auto gone = std::ranges::find_if(
-          record.replicas, [&](const RecordedReplica& one) { return lost.contains(one.host); });
-      if (gone == record.replicas.end()) continue;
-      effect.kind = LossEffect::Kind::degraded;
-      effect.reason = "its replica is on " + index_.host_name(gone->host);
-    } else if (cluster_.desired_state_of(cluster_.desired[placed.resource], instance.name) !=
-               Ensure::running) {
-      if (!has_local_data(instance) || find_surviving_replica(record)) continue;
-      effect.kind = LossEffect::Kind::unavailable;
-      effect.reason = "it is stopped, and no other host has a current copy of its disk";
-    } else if (needs_replica_host(instance)) {
-      fail_over_to_replica(placed, for_promotions, effect);
-      if (effect.kind == LossEffect::Kind::restart) promoted.push_back(placed);
-    } else {
-      fail_over(placed, effect);
-      if (effect.kind == LossEffect::Kind::no_host) waiting.emplace_back(placed, effects.size());
-    }
-    effects.push_back(std::move(effect));
-  }
-  // As in the planner's next pass, an instance with an affinity rule follows its partner.
-  if (waiting.empty()) promoted.clear();
-  for (const Placed& placed : promoted) move_to(placed, replica_hosts_.at(placed.instance)->id);
-  for (const auto& [placed, at] : waiting) {
-    if (!cluster_.desired[placed.resource].resource->any_role(&RoleSpec::has_rules)) continue;
-    effects[at].reason.clear();
-    fail_over(placed, effects[at]);
-  }
-  for (const auto& [name, quarantined] : cluster_.quarantined) {
-    for (const Observed& vm : cluster_.observed) {
-      if (vm.resource != name || vm.presence == Presence::absent || !lost.contains(vm.host))
-        continue;
-      effects.push_back({vm.name,
-                         index_.host_name(vm.host),
-                         LossEffect::Kind::unavailable,
-                         {},
-                         name.value + " is quarantined, and does not fail over"});
-    }
-  }
-  std::ranges::sort(effects, {}, &LossEffect::instance);
-  return effects;
 }
 
 std::string memory_in_words(std::uint64_t kib) {
@@ -592,9 +413,9 @@ std::string memory_in_words(std::uint64_t kib) {
          " GiB";
 }
 
-Reason LossSimulation::describe_shortage(const std::string& loss,
-                                         const std::vector<Placed>& unplaced,
-                                         const Reason& reason) const {
+Reason CapacityCheck::describe_shortage(const std::string& loss,
+                                        const std::vector<Placed>& unplaced,
+                                        const Reason& reason) const {
   std::string names;
   std::uint64_t memory = 0;
   int cpus = 0;
@@ -639,30 +460,13 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
     }
   }
   const int number = host_losses_to_survive(cluster);
-  LossSimulation simulation(cluster);
+  CapacityCheck simulation(cluster);
   if (!simulation.place_all_instances()) {
     return {.unplaced = 1,
             .why_unplaced = {ReasonCode::concurrency_limit, "too many VMs are waiting"}};
   }
   if (number > 0) simulation.first_without_capacity(static_cast<std::size_t>(number), true);
   return simulation.shortage();
-}
-
-std::vector<LossEffect> simulate_host_loss(ClusterState cluster, const std::set<HostId>& lost) {
-  LossSimulation simulation(cluster);
-  return simulation.try_loss(simulation.locate(), lost);
-}
-
-bool simulate_each_host_loss(ClusterState& cluster, const std::vector<std::set<HostId>>& losses,
-                             const LossVisitor& visit) {
-  LossSimulation simulation(cluster);
-  const Locations all = simulation.locate();
-  return std::ranges::all_of(losses, [&](const std::set<HostId>& lost) {
-    Locations affected;
-    std::ranges::copy_if(all, std::back_inserter(affected),
-                         [&](const auto& one) { return lost.contains(one.second); });
-    return !simulation.has_taken_too_long() && visit(lost, simulation.try_loss(affected, lost));
-  });
 }
 
 Reason missing_failover_capacity(ClusterState cluster) {
@@ -674,7 +478,7 @@ Reason missing_failover_capacity(ClusterState cluster) {
       host.state = HostState::online;
     if (host.state == HostState::online && !host.inventory_known) return {};
   }
-  LossSimulation simulation(cluster);
+  CapacityCheck simulation(cluster);
   if (!simulation.place_all_instances()) return {};
   return simulation.first_without_capacity(static_cast<std::size_t>(number));
 }

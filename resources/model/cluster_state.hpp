@@ -19,6 +19,7 @@
 
 namespace cierzo {
 
+struct PlanScope;
 struct RecoveryHistory;
 
 // A command that was sent and is not known to have finished. It counts as executed.
@@ -239,6 +240,8 @@ struct ClusterState {
   // From the loss of a host until its shared disks are free. (rule 14: lost and stopped hosts)
   Duration time_to_disk_release{};
   std::vector<std::shared_ptr<const Deletion>> deletions{};  // From the catalog. None is null.
+  // Set only in a forecast, whose plans are never sent. (resources/scheduler/plan_scope.hpp)
+  const PlanScope* scope = nullptr;
 
   // Returns the desired and the quarantined resources, which all keep their addresses and disks.
   [[nodiscard]] std::vector<const DesiredResource*> declared() const {

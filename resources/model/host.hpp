@@ -241,9 +241,9 @@ struct HostView : HostFacts, HostInventory {
   return host.shutdown_at ? "is shutting down" : "is drained";
 }
 
-// Says why a lost host runs no VMs, as a word that follows "is".
+// Says why a lost host runs no VMs, as a phrase that follows "is".
 [[nodiscard]] inline std::string describe_loss(const HostView& host) {
-  return host.vacated ? "stopped" : "lost";
+  return host.vacated ? "stopped" : host.is_loss_assumed ? "assumed lost" : "lost";
 }
 
 }  // namespace cierzo

@@ -89,7 +89,9 @@ Reason Context::action_obstacle(const InstanceName& instance, HostId on, const A
   const bool takes_over = std::holds_alternative<StartVm>(work) && !boots_guest(work);
   const auto in_progress =
       capacity->slots.count_blocking_actions(work, index.resource_of(instance));
-  if (in_progress && !takes_over && !fences) {
+  // The limits only delay an action, and a forecast would need many more plans.
+  const bool has_limits = cluster.scope == nullptr;
+  if (has_limits && in_progress && !takes_over && !fences) {
     return {ReasonCode::concurrency_limit, "queued: " + host.name + " already has " +
                                                std::to_string(*in_progress) +
                                                " actions in progress"};
@@ -118,7 +120,7 @@ Reason Context::action_obstacle(const InstanceName& instance, HostId on, const A
     const std::string what = to_string(Action{instance, on, work, {}}, host.name);
     return {ReasonCode::backoff, describe_failure(what, *failure, next - cluster.now)};
   }
-  if (!boots_guest(work)) return {};
+  if (!has_limits || !boots_guest(work)) return {};
   std::string queued = boots_.queue_reason(host, index.resource_of(instance));
   if (queued.empty()) return {};
   if (const auto expiry = boots_.next_expiry()) requeue(*expiry);

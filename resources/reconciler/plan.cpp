@@ -50,6 +50,7 @@
 #include "resources/reconciler/steps/storage/pooled_disks.hpp"
 #include "resources/reconciler/steps/storage/predecessor.hpp"
 #include "resources/reconciler/steps/warm_pool.hpp"
+#include "resources/scheduler/plan_scope.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -315,12 +316,16 @@ void plan_resource(Steps& steps, std::size_t resource) {
     std::fputs("plan: a desired resource was not made by make_desired\n", stderr);
     std::abort();
   }
-  record_outputs(steps.ctx, resource);
-  steps.rollout.advance(resource);
+  const PlanScope* only = steps.ctx.cluster.scope;
+  if (!only) {
+    record_outputs(steps.ctx, resource);
+    steps.rollout.advance(resource);
+  }
   steps.ctx.reservations.begin_resource();
   std::vector<std::size_t> order = steps.dependencies.placement_order(desired);
   place_overflow_last(steps.ctx, resource, order);
   for (const std::size_t which : order) {
+    if (only && !only->instances.contains(desired.instances[which].name)) continue;
     const Subject s = steps.ctx.subject(resource, which);
     if (must_keep_vm_for_its_disk(steps.ctx, s)) {
       take_first_step(lost_disk_table, steps, s);
@@ -329,6 +334,20 @@ void plan_resource(Steps& steps, std::size_t resource) {
     }
     steps.redundancy.record_redundancy(s);
   }
+}
+
+// Returns the changed disk records of the instances in the plan's scope.
+std::vector<DiskRecord> changed_records_in_scope(const Context& ctx) {
+  std::vector<DiskRecord> changed;
+  for (const DesiredResource& desired : ctx.cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      if (!ctx.cluster.scope->instances.contains(instance.name)) continue;
+      const DiskRecord& record = ctx.ledger().records().of(instance);
+      const DiskRecord* stored = find_value(ctx.cluster.disk_records, instance.name);
+      if (!is_blank(record) && (!stored || *stored != record)) changed.push_back(record);
+    }
+  }
+  return changed;
 }
 
 Plan make_plan(const ClusterState& cluster) {
@@ -343,12 +362,17 @@ Plan make_plan(const ClusterState& cluster) {
   int evacuating = reserve_evacuations(ctx);
   reserve_ceph_failovers(ctx, images);
   ctx.reservations.release_restart_reservations();
-  close_breakers(ctx);
-  collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
+  // The state of a forecast lacks most resources, whose VMs would look undeclared.
+  const bool is_whole = cluster.scope == nullptr;
+  if (is_whole) {
+    close_breakers(ctx);
+    collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
+  }
   plan_gateway(ctx);
-  clean_up_launches(ctx);
+  if (is_whole) clean_up_launches(ctx);
   for (const auto& [name, quarantined] : cluster.quarantined) {
-    if (quarantined.is_inert || quarantined.desired.resource->ensure == Ensure::absent) continue;
+    if (!is_whole || quarantined.is_inert || quarantined.desired.resource->ensure == Ensure::absent)
+      continue;
     Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
     plan_quarantined(steps, quarantined.desired);
   }
@@ -361,6 +385,11 @@ Plan make_plan(const ClusterState& cluster) {
     }
     Steps steps{ctx, images, failover_images, migrations, redundancy, evacuating};
     plan_resource(steps, resource);
+  }
+  if (!is_whole) {
+    plan_warm_pools(ctx);  // A warm VM yields its capacity.
+    ctx.plan.disk_records = changed_records_in_scope(ctx);
+    return std::move(ctx.plan);
   }
   clean_up_orphaned_replicas(ctx);
   remove_pooled_disks(ctx);

@@ -27,6 +27,11 @@ class Affinity {
   // anti-affinity"; empty if none does.
   [[nodiscard]] std::string describe_violated_rule(const Instance& instance, HostId on) const;
 
+  // True if the resource has a rule, or a rule names it.
+  [[nodiscard]] bool concerns(const ResourceName& resource) const {
+    return concerned_.contains(resource.value);
+  }
+
  private:
   struct Placed {
     InstanceName name;

@@ -9,6 +9,7 @@
 #include "resources/common/units.hpp"
 #include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
+#include "resources/scheduler/plan_scope.hpp"
 #include "resources/scheduler/platforms.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
@@ -356,6 +357,16 @@ Reason storage_class_problem(const HostView& host, const std::string& storage_cl
   return ineligible("cannot use its storage class " + print_class(storage_class) + ": " + problem);
 }
 
+FreeCapacity reported_capacity(const HostView& host) {
+  FreeCapacity capacity;
+  capacity.host = &host;
+  capacity.memory_free_kib = host.capacity.memory_free_kib;
+  capacity.memory_returning_kib =
+      std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
+  capacity.cpus_free = host.capacity.cpus_free;
+  return capacity;
+}
+
 FreeCapacity capacity_for_local_restart(FreeCapacity capacity) {
   capacity.hold({});
   capacity.memory_free_kib = capacity.memory_returning_kib;
@@ -384,12 +395,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
     // A replica would be of little use without memory, even if nobody asks for failover capacity.
     reserves_.emplace_back(host, std::max(cluster.failover_hosts.value_or(1), 1));
     has_zones_ = has_zones_ || host.zone != cluster.hosts.front().zone;
-    FreeCapacity& capacity = hosts_.emplace_back();
-    capacity.host = &host;
-    capacity.memory_free_kib = host.capacity.memory_free_kib;
-    capacity.memory_returning_kib =
-        std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
-    capacity.cpus_free = host.capacity.cpus_free;
+    hosts_.push_back(reported_capacity(host));
     for (const Standby& standby : host.standbys) reserve_for_standby(host.id, standby.spec);
   }
   for (const InFlight& command : cluster.in_flight) {
@@ -420,11 +426,16 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
 }
 
 void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const StateIndex& index) {
+  if (cluster.scope) {
+    for (const auto& [host, entry] : cluster.scope->other_replicas)
+      reserves_[by_id_.at(host.value)].add(entry);
+  }
   for (const DesiredResource* declared : cluster.declared()) {
     const DesiredResource& desired = *declared;
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
       if (!needs_replica_host(instance) || cluster.stopped.contains(instance.name)) continue;
+      if (cluster.scope && !cluster.scope->instances.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
       reserve_unreported_replica(instance, record);
       if (record.replication.state == ReplicationState::promoting) {
@@ -468,6 +479,19 @@ std::vector<HostId> CapacityLedger::replica_hosts(const Instance& instance,
       hosts.push_back(replica.host);
   }
   return hosts;
+}
+
+std::vector<std::pair<HostId, PromotionReserve::Entry>> CapacityLedger::reserved_for(
+    const Instance& instance) const {
+  const ReplicationRecord& record = records_.of(instance).replication;
+  std::vector<HostId> hosts = replica_hosts(instance, nullptr);
+  if (record.state == ReplicationState::promoting) hosts = {record.replica};
+  std::vector<std::pair<HostId, PromotionReserve::Entry>> found;
+  for (const HostId host : hosts) {
+    if (const auto* entry = find_value(reserved_, std::pair(host, instance.name)))
+      found.emplace_back(host, *entry);
+  }
+  return found;
 }
 
 bool CapacityLedger::clear_reserved(HostId id, const InstanceName& name) {

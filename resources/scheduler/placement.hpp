@@ -52,6 +52,9 @@ struct FreeCapacity {
   [[nodiscard]] FreeCapacity with_promotion_reserve(Footprint wanted) const;
 };
 
+// Returns the free capacity that the host has reported, without any reservation.
+[[nodiscard]] FreeCapacity reported_capacity(const HostView& host);
+
 // Returns why the host has no space for `bytes` more; empty if it has, or if its space is unknown.
 [[nodiscard]] Reason disk_space_problem(const FreeCapacity& capacity,
                                         const std::string& storage_class, std::uint64_t bytes);
@@ -103,6 +106,9 @@ class CapacityLedger {
   // except the destination of `command` if that is a live migration.
   [[nodiscard]] std::vector<HostId> replica_hosts(const Instance& instance,
                                                   const InFlight* command) const;
+  // Returns what the instance's replicas reserve, with the host of each.
+  [[nodiscard]] std::vector<std::pair<HostId, PromotionReserve::Entry>> reserved_for(
+      const Instance& instance) const;
   // Reserves the memory of a standby, unless the reservation for its replica already covers it.
   void reserve_for_standby(HostId id, const VmSpec& spec);
   // Protects capacity from the instance's dependents, until clear_protected_capacity() is called.

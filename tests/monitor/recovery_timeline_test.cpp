@@ -37,7 +37,7 @@ class RecoveryTimelineTest : public testing::Test {
     std::vector<LossEffect> effects;
     for (const Instance& one : cluster_.desired[0].instances)
       effects.push_back({one.name, "node1", LossEffect::Kind::replace, "node2"});
-    return RecoveryPredictor(cluster_).predict({}, effects).at(resource_->name);
+    return RecoveryPredictor(cluster_).predict(effects).at(resource_->name);
   }
   // Passes one state of instance "a" each second. Returns the length of its boot, if it has one.
   std::optional<Duration> time_boot(const std::vector<InstanceState>& states) {

@@ -355,8 +355,9 @@ class Describer {
   api::DescribeView view_;
 };
 
-void add_recovery_time(const FailoverFacts& facts, ClusterState cluster, api::DescribeView& view) {
-  for (const auto& [name, row] : worst_recoveries(facts, cluster, {view.name()})) {
+void add_recovery_time(const FailoverFacts& facts, const ClusterState& cluster,
+                       api::DescribeView& view) {
+  for (const auto& [name, row] : LossViews(facts, cluster).worst_recoveries({view.name()})) {
     *view.mutable_resources(0)->mutable_recovery() = row;
     api::FactRow& fact = *view.add_facts();
     fact.set_name("recovery time");

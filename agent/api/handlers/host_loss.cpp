@@ -47,7 +47,7 @@ void preview_host_loss(const Call& call, Leader&, const LossRequest& request) {
   const auto prepare = [call, lost](Leader& leader) -> Decide {
     return
         [facts = failover_facts(call), cluster = leader.cluster(), lost](const election::Catalog&) {
-          return ApiResponse{200, to_json(loss_view(facts, cluster, lost))};
+          return ApiResponse{200, to_json(LossViews(facts, cluster).describe(lost))};
         };
   };
   decide_in_child(call, {Lane::preview, call.executor.now() + planning_limit, prepare});

@@ -100,7 +100,7 @@ void get_metrics(const Call& call) {
     Exposition out;
     add_resources(out, *resources);
     add_guest_metrics(out, *resources);
-    add_recovery_metrics(out, worst_recoveries(facts, *now));
+    add_recovery_metrics(out, LossViews(facts, *now).worst_recoveries());
     return ApiResponse{200, text + out.text(), metrics_type};
   });
 }

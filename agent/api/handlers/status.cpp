@@ -174,14 +174,16 @@ void collect_status(const Call& call, Leader& leader, LossForecasts forecasts,
     const auto has_goal = [](const DesiredResource& one) {
       return one.resource->recover_within > Duration::zero();
     };
-    std::map<ResourceName, RecoveryRow> recoveries;
-    if (forecasts != LossForecasts::for_problems || std::ranges::any_of(now->desired, has_goal))
-      recoveries = worst_recoveries(facts, *now);
-    for (ResourceRow& row : *view->mutable_resources()) {
-      if (const auto* one = find_value(recoveries, {row.name()})) *row.mutable_recovery() = *one;
+    if (forecasts != LossForecasts::for_problems || std::ranges::any_of(now->desired, has_goal)) {
+      LossViews losses(facts, *now);
+      const std::map<ResourceName, RecoveryRow> recoveries = losses.worst_recoveries();
+      for (ResourceRow& row : *view->mutable_resources()) {
+        if (const RecoveryRow* recovery = find_value(recoveries, {row.name()}))
+          *row.mutable_recovery() = *recovery;
+      }
+      if (forecasts == LossForecasts::all) *view->mutable_next_loss() = losses.judge_next_loss();
     }
     view->set_failover_hosts(host_losses_to_survive(*now));
-    if (forecasts == LossForecasts::all) *view->mutable_next_loss() = next_loss_view(facts, *now);
     const Reason reserve = missing_failover_capacity(std::move(*now));
     view->set_failover_capacity(reserve.text);
     view->set_failover_capacity_code(to_string(reserve.code));

@@ -7,7 +7,7 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/leader/backup/assignment.hpp"
 #include "manifests/join.hpp"
-#include "monitor/recovery/timeline.hpp"
+#include "monitor/status/failover_capacity.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/reconciler/instances/drill.hpp"
 
@@ -16,24 +16,20 @@ namespace {
 
 // Returns "" if the resource has no VM on a host. An unknown recovery comes before the longest one,
 // so that repeated drills measure every part.
-std::string choose_drill_host(ClusterState& cluster, const ResourceName& resource) {
+std::string choose_drill_host(const ClusterState& cluster, LossViews& losses,
+                              const ResourceName& resource) {
   using State = RecoveryTimeline::State;
-  std::set<std::set<HostId>> hosts;
+  std::set<HostId> hosts;
   for (const Observed& vm : cluster.observed) {
-    if (vm.resource == resource && vm.presence == Presence::present)
-      hosts.insert(std::set<HostId>{vm.host});
+    if (vm.resource == resource && vm.presence == Presence::present) hosts.insert(vm.host);
   }
-  const std::vector<std::set<HostId>> losses(hosts.begin(), hosts.end());
-  const RecoveryPredictor predictor(cluster);
   std::map<std::tuple<bool, bool, Duration>, HostId> ranked;
-  const auto rank = [&](const std::set<HostId>& lost, const auto& effects) {
-    const auto all = predictor.predict(lost, effects);
-    if (const RecoveryTimeline* one = find_value(all, resource))
-      ranked[{one->state != State::never, one->state == State::unknown, one->length()}] =
-          *lost.begin();
-    return true;
-  };
-  (void)simulate_each_host_loss(cluster, losses, rank);
+  for (const HostId host : hosts) {
+    const auto all = losses.predict_recoveries({host});
+    if (const RecoveryTimeline* recovery = find_value(all, resource))
+      ranked[{recovery->state != State::never, recovery->state == State::unknown,
+              recovery->length()}] = host;
+  }
   return ranked.empty() ? "" : find_by(cluster.hosts, &HostView::id, ranked.rbegin()->second)->name;
 }
 
@@ -83,7 +79,8 @@ struct CheckedDrill {
   jobs::Drill details{};
 
   void compute() {
-    if (host.empty()) host = choose_drill_host(cluster, resource);
+    LossViews losses(facts, cluster);
+    if (host.empty()) host = choose_drill_host(cluster, losses, resource);
     const HostFacts* from = find_by(facts.hosts, &HostFacts::name, host);
     if (!from) {
       problem = {"it has no running VM on a host", "see: agentctl describe " + resource.value};
@@ -110,7 +107,7 @@ struct CheckedDrill {
       if (!left.empty())
         answer.add_losses("the snapshots " + manifests::join(left, ", ") + " of " + name.value);
     }
-    const LossView loss = loss_view(facts, cluster, {from->id});
+    const LossView loss = losses.describe({from->id});
     for (const RecoveryRow& row : loss.recoveries()) {
       if (row.resource() == resource.value) *answer.mutable_predicted() = row;
     }

@@ -9,7 +9,6 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/model/state_index.hpp"
-#include "resources/reconciler/mass_failure.hpp"
 
 namespace cierzo {
 namespace {
@@ -22,91 +21,10 @@ constexpr const char* too_many_losses = "the cluster is too large to try every l
 constexpr api::LossEffect::Value loss_effect_of(LossEffect::Kind kind) {
   return api::in_same_order(kind, api::LossEffect::restart);
 }
-static_assert(loss_effect_of(LossEffect::Kind::degraded) == api::LossEffect::Value_MAX);
+static_assert(loss_effect_of(LossEffect::Kind::blocked) == api::LossEffect::Value_MAX);
 
-bool would_stay_down(const api::LossRow& row) {
-  return row.effect() == api::LossEffect::no_host || row.effect() == api::LossEffect::unavailable;
-}
-
-// Adds what would keep the leader from failing over at all. Leaves `cluster` as it was.
-void add_failover_obstacles(const FailoverFacts& facts, ClusterState& cluster,
-                            const std::set<HostId>& lost, api::LossView& view) {
-  std::vector<std::pair<HostView*, HostState>> real;
-  for (HostView& host : cluster.hosts) {
-    if (!lost.contains(host.id)) continue;
-    real.emplace_back(&host, std::exchange(host.state, HostState::lost));
-    if (!host.maintenance) continue;
-    view.add_warnings("the VMs of " + host.name +
-                      " would not fail over until its maintenance ends");
-  }
-  const bool is_mass_failure = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on;
-  for (const auto& [host, state] : real) host->state = state;
-  if (facts.in_network_maintenance)
-    view.add_warnings("nothing would fail over until the network maintenance ends");
-  if (!facts.quorum_loss_without(lost).empty()) {
-    view.add_warnings(
-        std::string(quorum_loss_text) +
-        ". The remaining hosts would "
-        "pause their VMs, except for stateful ones with a local disk and those with `on_isolation: "
-        "ignore`");
-  } else if (is_mass_failure) {
-    view.add_warnings(
-        "mass-failure protection would suspend the failover until you run: agentctl host "
-        "confirm-lost " +
-        manifests::join(view.hosts(), " "));
-  }
-  if (cluster.maintenance)
-    view.add_warnings("nothing would fail over until the maintenance of the cluster ends");
-}
-
-api::LossView judge_loss(const FailoverFacts& facts, ClusterState& cluster,
-                         const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
-  api::LossView view;
-  std::set<std::string> unfenced;
-  for (const HostFacts& host : facts.hosts) {
-    if (!lost.contains(host.id)) continue;
-    view.add_hosts(host.name);
-    if (host.state != HostState::lost && !facts.with_fence_agent.contains(host.id))
-      unfenced.insert(host.name);
-  }
-  add_failover_obstacles(facts, cluster, lost, view);
-  for (const LossEffect& effect : effects) {
-    api::LossRow& row = *view.add_instances();
-    row.set_instance(effect.instance.value);
-    row.set_host(effect.host);
-    row.set_effect(loss_effect_of(effect.kind));
-    row.set_to(effect.to);
-    row.set_reason(effect.reason);
-    if (!effect.is_unguarded || effect.to.empty() || unfenced.erase(effect.host) == 0) continue;
-    view.add_warnings(row.instance() +
-                      " would not fail over until you confirm the loss, because neither a guard "
-                      "nor a fence agent would stop it on " +
-                      effect.host);
-  }
-  view.set_survives(view.warnings().empty() &&
-                    std::ranges::none_of(view.instances(), would_stay_down));
-  return view;
-}
-
-std::map<ResourceName, RecoveryTimeline> predict_recoveries(const FailoverFacts& facts,
-                                                            ClusterState& cluster,
-                                                            const RecoveryPredictor& predictor,
-                                                            const std::set<HostId>& lost,
-                                                            std::vector<LossEffect> effects) {
-  for (LossEffect& effect : effects) {
-    if (!effect.is_unguarded || effect.to.empty()) continue;
-    const HostFacts* host = find_by(facts.hosts, &HostFacts::name, effect.host);
-    if (host && facts.with_fence_agent.contains(host->id)) continue;
-    effect.to.clear();
-    effect.reason = "neither a guard nor a fence agent would stop it on " + effect.host;
-  }
-  auto all = predictor.predict(lost, effects);
-  const api::LossView obstacles = judge_loss(facts, cluster, lost, {});
-  for (auto& [name, recovery] : all) {
-    if (!obstacles.survives() && recovery.state != RecoveryTimeline::State::never)
-      recovery = {RecoveryTimeline::State::never, obstacles.warnings(0)};
-  }
-  return all;
+bool would_stay_down(const LossEffect& effect) {
+  return effect.to.empty() && effect.kind != LossEffect::Kind::degraded;
 }
 
 // Returns the sets of `number` remaining hosts, but at most one more than tried_losses_max.
@@ -127,16 +45,6 @@ std::vector<std::set<HostId>> list_next_losses(const FailoverFacts& facts, std::
   return losses;
 }
 
-std::string describe_fatal_loss(const api::LossView& loss) {
-  const std::string condition = "if " + manifests::join(loss.hosts(), " and ") + " were lost, ";
-  if (!loss.warnings().empty()) {
-    const std::string& first = loss.warnings(0);
-    return condition + (first.starts_with(quorum_loss_text) ? quorum_loss_text : first);
-  }
-  const api::LossRow& first = *std::ranges::find_if(loss.instances(), would_stay_down);
-  return condition + first.instance() + " would stay down (" + first.reason() + ")";
-}
-
 api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason) {
   api::NextLossView view;
   view.set_survival(survival);
@@ -146,38 +54,86 @@ api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason
 
 }  // namespace
 
-api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
-                        const std::set<HostId>& lost) {
-  ClusterState assumed = cluster;
-  const std::vector<LossEffect> effects = simulate_host_loss(cluster, lost);
-  api::LossView view = judge_loss(facts, assumed, lost, effects);
-  const RecoveryPredictor predictor(cluster);
+LossViews::LossViews(const FailoverFacts& facts, const ClusterState& cluster)
+    : facts_(facts), cluster_(cluster) {}
+
+std::string LossViews::name_hosts(const std::set<HostId>& hosts, const char* separator) const {
+  return manifests::join(hosts, separator, [&](HostId id) { return facts_.members.name(id); });
+}
+
+// Returns what would keep the leader from failing over at all. The election decides the first two,
+// and the planner then never learns of the loss.
+std::vector<std::string> LossViews::list_obstacles(const std::set<HostId>& lost) {
+  std::vector<std::string> obstacles;
+  if (facts_.in_network_maintenance)
+    obstacles.emplace_back("nothing would fail over until the network maintenance ends");
+  if (!facts_.quorum_loss_without(lost).empty()) {
+    obstacles.emplace_back(quorum_loss_text);
+  } else if (std::ranges::any_of(forecast_.predict(lost), &LossEffect::awaits_confirmation)) {
+    obstacles.push_back(
+        "mass-failure protection would suspend the failover until you run: agentctl host "
+        "confirm-lost " +
+        name_hosts(lost, " "));
+  }
+  return obstacles;
+}
+
+std::map<ResourceName, RecoveryTimeline> LossViews::predict_recoveries(
+    const std::set<HostId>& lost) {
+  auto all = predictor_.predict(forecast_.predict(lost));
+  const std::vector<std::string> obstacles = list_obstacles(lost);
+  for (auto& [name, recovery] : all) {
+    if (!obstacles.empty() && recovery.state != RecoveryTimeline::State::never)
+      recovery = {RecoveryTimeline::State::never, obstacles.front()};
+  }
+  return all;
+}
+
+api::LossView LossViews::describe(const std::set<HostId>& lost) {
+  api::LossView view;
+  for (const HostFacts& host : facts_.hosts) {
+    if (lost.contains(host.id)) view.add_hosts(host.name);
+  }
+  api::append(*view.mutable_warnings(), list_obstacles(lost));
+  if (!facts_.quorum_loss_without(lost).empty()) {
+    view.mutable_warnings()->rbegin()->append(
+        ". The remaining hosts would pause their VMs, except for stateful ones with a local disk "
+        "and those with `on_isolation: ignore`");
+  }
+  const std::vector<LossEffect>& effects = forecast_.predict(lost);
+  for (const LossEffect& effect : effects) {
+    api::LossRow& row = *view.add_instances();
+    row.set_instance(effect.instance.value);
+    row.set_host(effect.host);
+    row.set_effect(loss_effect_of(effect.kind));
+    row.set_to(effect.to);
+    row.set_reason(effect.reason);
+  }
+  view.set_survives(view.warnings().empty() && std::ranges::none_of(effects, would_stay_down));
   const std::string hosts = manifests::join(view.hosts(), " and ");
-  for (const auto& [name, recovery] : predict_recoveries(facts, assumed, predictor, lost, effects))
-    *view.add_recoveries() = recovery_row(*cluster.find_desired(name), hosts, recovery);
+  for (const auto& [name, recovery] : predict_recoveries(lost))
+    *view.add_recoveries() = recovery_row(*cluster_.find_desired(name), hosts, recovery);
   return view;
 }
 
-std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& facts,
-                                                          ClusterState& cluster,
-                                                          const ResourceName& only) {
-  const StateIndex index(cluster);
-  std::map<HostId, std::set<ResourceName>> untried;
+std::map<ResourceName, api::RecoveryRow> LossViews::worst_recoveries(const ResourceName& only) {
+  const StateIndex index(cluster_);
+  std::map<HostId, std::set<ResourceName>> with_vms;
   std::set<HostId> with_goal;
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource& desired : cluster_.desired) {
     const Resource& resource = *desired.resource;
     if (resource.ensure != Ensure::running || (!only.value.empty() && only != resource.name))
       continue;
     for (const Instance& instance : desired.instances) {
       const Observed* vm = index.may_run(instance.name);
       if (!vm || vm->host == HostId{}) continue;
-      untried[vm->host].insert(resource.name);
+      with_vms[vm->host].insert(resource.name);
       if (resource.recover_within > Duration::zero()) with_goal.insert(vm->host);
     }
   }
   // The work has a limit, so the hosts of the resources with a goal come first.
   std::vector<std::set<HostId>> losses;
-  for (const auto& [host, names] : untried) losses.emplace_back().insert(host);
+  for (const auto& [host, names] : with_vms) losses.emplace_back().insert(host);
   std::ranges::stable_partition(
       losses, [&](const std::set<HostId>& lost) { return with_goal.contains(*lost.begin()); });
   std::map<ResourceName, std::pair<HostId, RecoveryTimeline>> worst;
@@ -185,30 +141,28 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
     auto& kept = worst.try_emplace(name, host, one).first->second;
     if (kept.second.keep_worst(one)) kept.first = host;
   };
-  const RecoveryPredictor predictor(cluster);
-  (void)simulate_each_host_loss(
-      cluster, losses, [&](const std::set<HostId>& lost, const std::vector<LossEffect>& effects) {
-        const auto tried = untried.extract(*lost.begin());
-        for (const auto& [name, one] :
-             predict_recoveries(facts, cluster, predictor, lost, effects)) {
-          if (tried.mapped().contains(name)) consider(name, tried.key(), one);
-        }
-        return true;
-      });
-  for (const auto& [host, names] : untried) {
-    for (const ResourceName& name : names)
-      consider(name, host, {RecoveryTimeline::State::unknown, too_many_losses});
+  for (const std::set<HostId>& lost : losses) {
+    const HostId host = *lost.begin();
+    const std::set<ResourceName>& names = with_vms.at(host);
+    if (!forecast_.can_afford(lost)) {
+      for (const ResourceName& name : names)
+        consider(name, host, {RecoveryTimeline::State::unknown, too_many_losses});
+      continue;
+    }
+    for (const auto& [name, recovery] : predict_recoveries(lost)) {
+      if (names.contains(name)) consider(name, host, recovery);
+    }
   }
   // Without quorum the VMs pause, even if the lost host has none of them.
-  for (const HostFacts& host : facts.hosts) {
-    if (facts.quorum_loss_without({host.id}).empty()) continue;
+  for (const HostFacts& host : facts_.hosts) {
+    if (facts_.quorum_loss_without({host.id}).empty()) continue;
     for (const auto& entry : worst)
       consider(entry.first, host.id,
                {RecoveryTimeline::State::never, "the cluster would lose quorum"});
     break;
   }
   std::map<ResourceName, api::RecoveryRow> rows;
-  for (const DesiredResource& desired : cluster.desired) {
+  for (const DesiredResource& desired : cluster_.desired) {
     if (const auto* one = find_value(worst, desired.resource->name))
       rows[desired.resource->name] =
           recovery_row(desired, index.host_name(one->first), one->second);
@@ -216,23 +170,32 @@ std::map<ResourceName, api::RecoveryRow> worst_recoveries(const FailoverFacts& f
   return rows;
 }
 
-api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster) {
+// Returns "" if every instance would run after the loss.
+std::string LossViews::describe_fatal_loss(const std::set<HostId>& lost) {
+  std::vector<std::string> outages = list_obstacles(lost);
+  for (const LossEffect& effect : forecast_.predict(lost)) {
+    if (!outages.empty()) break;
+    if (would_stay_down(effect) && !cluster_.is_temporary(effect.instance))
+      outages.push_back(effect.instance.value + " would stay down (" + effect.reason + ")");
+  }
+  if (outages.empty()) return {};
+  return "if " + name_hosts(lost, " and ") + " were lost, " + outages.front();
+}
+
+api::NextLossView LossViews::judge_next_loss() {
   using api::Survival;
-  const int number = host_losses_to_survive(cluster);
+  const int number = host_losses_to_survive(cluster_);
   if (number <= 0) return {};
-  const auto losses = list_next_losses(facts, static_cast<std::size_t>(number));
-  std::string fatal;
-  const bool is_complete = simulate_each_host_loss(
-      cluster, losses, [&](const std::set<HostId>& lost, std::vector<LossEffect> effects) {
-        std::erase_if(effects, [&](const LossEffect& effect) {
-          return effect.to.empty() && cluster.is_temporary(effect.instance);
-        });
-        const api::LossView loss = judge_loss(facts, cluster, lost, effects);
-        if (!loss.survives()) fatal = describe_fatal_loss(loss);
-        return loss.survives();
-      });
-  if (!fatal.empty()) return next_loss_of(Survival::at_risk, fatal);
-  for (const HostView& host : cluster.hosts) {
+  const auto losses = list_next_losses(facts_, static_cast<std::size_t>(number));
+  bool is_complete = true;
+  for (const std::set<HostId>& lost : losses) {
+    if (!forecast_.can_afford(lost)) {
+      is_complete = false;
+    } else if (std::string fatal = describe_fatal_loss(lost); !fatal.empty()) {
+      return next_loss_of(Survival::at_risk, std::move(fatal));
+    }
+  }
+  for (const HostView& host : cluster_.hosts) {
     if (host.state != HostState::lost && !StateIndex::answers(host))
       return next_loss_of(Survival::unknown, "the state of " + host.name + " is unknown");
   }

@@ -1,5 +1,5 @@
-// What the loss of hosts would do. `plan --assume-lost` and the N+1 state of the status share this
-// judgment, so that they cannot disagree. Pure. (docs/design/CAPACITY.md, "The N+1 state")
+// What the loss of hosts would do. `plan --assume-lost`, the N+1 state, `recover_within` and drills
+// share this judgment, so that they cannot disagree. Pure. (docs/design/CAPACITY.md)
 #pragma once
 #include <map>
 #include <set>
@@ -8,7 +8,7 @@
 #include "agent/cluster/quorum_forecast.hpp"
 #include "agent/proto/api.pb.h"
 #include "election/membership/members.hpp"
-#include "resources/model/cluster_state.hpp"
+#include "monitor/recovery/timeline.hpp"
 
 namespace cierzo {
 
@@ -26,15 +26,34 @@ struct FailoverFacts {
   }
 };
 
-[[nodiscard]] api::LossView loss_view(const FailoverFacts& facts, const ClusterState& cluster,
-                                      const std::set<HostId>& lost);
+// Combines the planner's forecast with that of the quorum, and puts the result into words. Each
+// loss is planned only once, whichever view asks for it.
+class LossViews {
+ public:
+  // Both arguments must outlive this object.
+  LossViews(const FailoverFacts& facts, const ClusterState& cluster);
 
-// Tries every loss of host_losses_to_survive() further hosts. Leaves `cluster` as it was.
-[[nodiscard]] api::NextLossView next_loss_view(const FailoverFacts& facts, ClusterState& cluster);
+  // The answer of `plan --assume-lost`.
+  [[nodiscard]] api::LossView describe(const std::set<HostId>& lost);
+  // The N+1 state. It tries every loss of host_losses_to_survive() further hosts.
+  [[nodiscard]] api::NextLossView judge_next_loss();
+  // Predicts the recovery of each running resource that would lose a VM.
+  [[nodiscard]] std::map<ResourceName, RecoveryTimeline> predict_recoveries(
+      const std::set<HostId>& lost);
+  // Predicts each resource's recovery from the worst loss of one host, or only that of the named
+  // resource. (docs/design/RECOVERY_TIME.md)
+  [[nodiscard]] std::map<ResourceName, api::RecoveryRow> worst_recoveries(
+      const ResourceName& only = {});
 
-// Predicts each resource's recovery from the worst loss of one host, or only that of the named
-// resource. Leaves `cluster` as it was. (docs/design/RECOVERY_TIME.md)
-[[nodiscard]] std::map<ResourceName, api::RecoveryRow> worst_recoveries(
-    const FailoverFacts& facts, ClusterState& cluster, const ResourceName& only = {});
+ private:
+  [[nodiscard]] std::vector<std::string> list_obstacles(const std::set<HostId>& lost);
+  [[nodiscard]] std::string name_hosts(const std::set<HostId>& hosts, const char* separator) const;
+  [[nodiscard]] std::string describe_fatal_loss(const std::set<HostId>& lost);
+
+  const FailoverFacts& facts_;
+  const ClusterState& cluster_;
+  LossForecast forecast_{cluster_, facts_.with_fence_agent};
+  const RecoveryPredictor predictor_{cluster_};
+};
 
 }  // namespace cierzo

@@ -19,6 +19,8 @@ Cell loss_effect_cell(const api::LossRow& row) {
       return {"would stay down: no host can take it", Paint::bad};
     case api::LossEffect::unavailable:
       return {"would stay down: its data is unavailable", Paint::bad};
+    case api::LossEffect::blocked:
+      return {"would stay down", Paint::bad};
     case api::LossEffect::degraded:
       return {"would only lose its replica", Paint::busy};
     default:

@@ -100,6 +100,7 @@ const loss_effects = {
   replace: "would restart on an empty disk",
   no_host: "would stay down",
   unavailable: "would stay down",
+  blocked: "would stay down",
   degraded: "would lose its replica"
 };
 

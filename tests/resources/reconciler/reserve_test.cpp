@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "monitor/status/failover_capacity.hpp"
+#include "resources/reconciler/forecast/host_loss.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "tests/resources/read.hpp"
@@ -62,6 +63,9 @@ class Reserve : public testing::Test {
     return found;
   }
   std::string warning() const { return missing_failover_capacity(fake.cluster()).text; }
+  std::vector<LossEffect> predict(const std::set<HostId>& lost) const {
+    return LossForecast(fake.cluster()).predict(lost);
+  }
   void fill_three_hosts() {
     add_hosts("---", 6);
     declare(12, replicated);
@@ -95,18 +99,17 @@ TEST_F(Reserve, covers_the_worst_hosts_or_zone_and_every_standby) {
 
 TEST_F(Reserve, each_assumed_loss_begins_with_the_real_cluster) {
   add_hosts("---", 6);
-  declare(12, stateless);
+  declare(6, stateless);
+  declare(6, replicated);
   ASSERT_EQ(converge(), (Counts{4, 4, 4}));
-  ClusterState cluster = fake.cluster();
-  std::ptrdiff_t replaced = 0;
-  EXPECT_TRUE(simulate_each_host_loss(cluster, {{HostId{1}}, {HostId{2}}, {HostId{3}}},
-                                      [&](const auto&, const std::vector<LossEffect>& effects) {
-                                        replaced += std::ranges::count(
-                                            effects, LossEffect::Kind::replace, &LossEffect::kind);
-                                        return true;
-                                      }));
-  EXPECT_EQ(replaced, 12);
-  EXPECT_EQ(std::ranges::count(cluster.hosts, HostState::online, &HostView::state), 3);
+  LossForecast forecast(fake.cluster());
+  std::map<LossEffect::Kind, int> counts;
+  for (const std::uint32_t host : {1U, 2U, 3U}) {
+    for (const LossEffect& effect : forecast.predict({HostId{host}})) ++counts[effect.kind];
+  }
+  EXPECT_EQ(counts[LossEffect::Kind::replace], 6);
+  EXPECT_EQ(counts[LossEffect::Kind::restart], 6);
+  EXPECT_EQ(counts[LossEffect::Kind::degraded], 6);
 }
 
 TEST_F(Reserve, single_replicated_vms_of_a_new_image_are_spread) {
@@ -154,7 +157,7 @@ generic:
   add_hosts("--", 1);
   ASSERT_EQ(converge(), (Counts{2, 1, 0}));
   EXPECT_NE(warning().find("(shop-server-1)"), std::string::npos) << warning();
-  EXPECT_EQ(simulate_host_loss(fake.cluster(), {HostId{1}}).at(0).to, "node3") << "the balancer";
+  EXPECT_EQ(predict({HostId{1}}).at(0).to, "node3") << "the balancer";
   fake.host("node1").state = HostState::lost;
   EXPECT_EQ(converge(), (Counts{0, 1, 1}));
   EXPECT_NE(fake.find("shop-balancer-1", HostId{3}), nullptr);
@@ -211,7 +214,7 @@ TEST_F(Reserve, yields_to_a_vm_that_is_down) {
   declare(1, replicated, "node1, node2");
   declare(1, stateless);
   ASSERT_EQ(converge(), (Counts{1, 0, 1}));
-  EXPECT_EQ(simulate_host_loss(fake.cluster(), {HostId{3}}).at(0).to, "node2");
+  EXPECT_EQ(predict({HostId{3}}).at(0).to, "node2");
   fake.host("node3").state = HostState::lost;
   EXPECT_EQ(converge(), (Counts{1, 1, 0}));
   EXPECT_NE(warning(), "");
@@ -317,7 +320,7 @@ TEST_F(Spreading, puts_a_role_and_its_replicas_into_other_zones) {
   declare(2, replicated);
   const Counts vms = converge();
   EXPECT_EQ(vms[0] + vms[1], 1);
-  for (const LossEffect& effect : simulate_host_loss(fake.cluster(), {HostId{1}, HostId{2}}))
+  for (const LossEffect& effect : predict({HostId{1}, HostId{2}}))
     EXPECT_NE(effect.kind, LossEffect::Kind::unavailable) << effect.reason;
 }
 

@@ -8,6 +8,7 @@
 #include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/forecast/host_loss.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -316,11 +317,13 @@ class Scenario {
   }
 
   std::string print_loss(const Command& c) {
-    constexpr const char* kinds[] = {"restart", "replace", "no host", "unavailable", "degraded"};
+    constexpr const char* kinds[] = {"restart",     "replace",  "no host",
+                                     "unavailable", "degraded", "blocked"};
     std::set<HostId> lost;
     for (const std::string& name : c.words) lost.insert(cluster_.host(name).id);
     std::string text;
-    for (const LossEffect& effect : simulate_host_loss(cluster_.cluster(), lost)) {
+    LossForecast forecast(cluster_.cluster());
+    for (const LossEffect& effect : forecast.predict(lost)) {
       text += effect.instance.value + " on " + effect.host + ": " +
               kinds[static_cast<int>(effect.kind)] + (effect.to.empty() ? "" : " on " + effect.to) +
               (effect.reason.empty() ? "" : ": " + effect.reason) + "\n";

@@ -79,14 +79,18 @@ TEST_F(NextLoss, is_never_worded_as_a_fact) {
 
 TEST_F(NextLoss, needs_a_guard_or_a_fence_agent) {
   declare(", on_isolation: ignore");
-  expect_state("at_risk if node2 were lost, crm-vm-1 would not fail over until you confirm");
+  expect_state(
+      "at_risk if node2 were lost, crm-vm-1 would stay down (neither a guard nor a fence agent "
+      "would stop it on node2)");
 }
 
 TEST_F(NextLoss, is_not_survived_in_maintenance) {
   declare(", stateful: false");
   expect_state("safe");
   ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true})");
-  expect_state("at_risk if node2 were lost, the VMs of node2 would not fail over until its");
+  expect_state(
+      "at_risk if node2 were lost, crm-vm-1 would stay down (host node2 is assumed lost, but "
+      "failover is suspended while it is in maintenance");
 }
 
 TEST_F(NextLoss, a_host_is_not_called_drained_while_it_runs_a_vm) {
@@ -101,7 +105,9 @@ TEST_F(NextLoss, a_host_is_not_called_drained_while_it_runs_a_vm) {
 TEST_F(NextLoss, in_cluster_maintenance_is_not_promised_and_the_advice_keeps_the_data) {
   declare("");
   ask<api::ApplyAnswer>("/v1/maintenance", R"({"on":true})");
-  expect_state("at_risk if node1 were lost, nothing would fail over until the maintenance");
+  expect_state(
+      "at_risk if node2 were lost, crm-vm-1 would stay down (host node2 is assumed lost. Its "
+      "replica on node3 has its data, but the cluster is in maintenance");
   cluster.inject(fault::PowerCut{HostId{2}});
   cluster.run_for(30s);
   const auto status = ask<api::StatusView>("/v1/status");
@@ -128,6 +134,19 @@ TEST_F(NextLoss, a_maintenance_without_an_end_becomes_a_problem_also_under_a_new
   EXPECT_EQ(status.problems(0).title(), "node2 has been in maintenance for over an hour");
   ask<api::ApplyAnswer>("/v1/maintenance", R"({"host":"node2","on":true,"seconds":7200})");
   EXPECT_EQ(ask<api::StatusView>("/v1/status").problems_size(), 0);
+}
+
+TEST_F(NextLoss, of_the_quorum_is_refused_by_a_removal) {
+  declare("");
+  cluster.inject(fault::PowerCut{HostId{3}});
+  cluster.run_for(30s);
+  const auto reply = cluster.request(HostId{1}, "POST", "/v1/hosts/change",
+                                     R"({"action":"remove","name":"node1"})");
+  cluster.run_for(1s);
+  EXPECT_EQ(reply->value().status, 409);
+  EXPECT_NE(reply->value().body.find("would lose quorum without node1, because node3 is lost"),
+            std::string::npos)
+      << reply->value().body;
 }
 
 TEST_F(NextLoss, of_the_quorum_is_refused_by_a_drain_and_named_by_a_shutdown) {
