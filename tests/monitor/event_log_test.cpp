@@ -44,5 +44,18 @@ TEST(EventLog, FiltersByName) {
   EXPECT_TRUE(about("", "nothing is replaced: look at node2.", "node2"));
 }
 
+TEST(EventLog, TheEventsOfAVmIncludeTheJobsOfItsResource) {
+  const auto about = [](const std::string& kind, const std::string& subject,
+                        const std::string& message) {
+    return is_about({"", 1, "", {}, kind, subject, message}, "kv-n-1", {"kv", "web"},
+                    {{"kv-n-1", "kv"}, {"kv-n-2", "kv"}, {"web-a-1", "web"}});
+  };
+  EXPECT_TRUE(about("job", "kv", "snapshot a of kv was taken"));
+  EXPECT_TRUE(about("backup-failed", "kv", "the backup of kv failed"));
+  EXPECT_FALSE(about("job", "kv", "snapshot a of kv-n-2 was taken"));
+  EXPECT_FALSE(about("backup", "web", "web was backed up"));
+  EXPECT_FALSE(about("resource", "kv", "generic kv: running"));
+}
+
 }  // namespace
 }  // namespace cierzo::event_log_test

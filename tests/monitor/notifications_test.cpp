@@ -49,6 +49,16 @@ TEST_F(Notifications, sends_a_problem_once_after_the_set_time_and_then_its_end) 
   EXPECT_TRUE(tracker_.ledger().entries.empty());
 }
 
+TEST_F(Notifications, a_problem_that_is_about_to_be_resolved_is_not_still_open) {
+  run(2min, {{failed("a"), failed("b")}});
+  run(4s, {{failed("b")}});
+  tracker_.add_incident({"crash/c", "c has crashed", "1", true}, moment());
+  now_ += 2s;
+  const auto message = tracker_.observe({{failed("b")}}, after_, moment());
+  ASSERT_TRUE(message);
+  EXPECT_EQ(message->open, Titles{"b has failed"});
+}
+
 TEST_F(Notifications, a_passing_problem_causes_neither_a_message_nor_a_write) {
   EXPECT_EQ(run(8s, {{failed("a")}}), Titles{});
   EXPECT_EQ(run(1h), Titles{});

@@ -432,9 +432,77 @@ TEST_F(SettingsTest, AFurtherInterfaceChangesNoScripts) {
   const std::string target = "/v1/plan/settings/shop";
   const std::string plan = send_values({{"interfaces.1.ip", "10.0.0.12"}}, target).body;
   expect_part(plan, "vm: interfaces: ");
-  EXPECT_EQ(plan.find("type or scripts"), plan.npos) << plan;
+  EXPECT_EQ(plan.find("script"), plan.npos) << plan;
+  EXPECT_EQ(plan.find("role settings"), plan.npos) << plan;
   const std::string other = replaced(one_vm_, "start: go", "start: run") + "    vm_ncpu: 2\n";
-  expect_part(send_as(alice, "PUT", shop_path, other).body, "type or scripts: changed");
+  expect_part(send_as(alice, "PUT", shop_path, other).body, "script vm-start: changed");
+}
+
+std::string shop_with(const std::vector<std::string>& start, const std::string& more = "") {
+  std::string text =
+      "generic:\n  shop:\n    ensure: running\n    vm:\n      ip: 10.0.0.11\n      image: "
+      "a.qcow2\n      stateful: false\n" +
+      more + "      start: |\n";
+  for (const std::string& line : start) text += "        " + line + "\n";
+  return text;
+}
+
+TEST_F(ManifestTest, PlansAndTheHistoryShowADiffToThoseWhoMayReadScripts) {
+  put(shop_with({"a", "b", "c", "serve --port 80", "d", "e", "f", "g", "h", "i"}));
+  const std::string next =
+      shop_with({"a", "b", "c", "serve --port 81", "d", "e", "f", "g", "h", "i", "j"},
+                "      max_attempts: 3\n");
+  const test::Texts details{"role settings: changed", "script vm-start: changed"};
+  const test::Texts diff{"@@ role settings, line 1",
+                         "-vm: {start: {run: vm-start}}",
+                         "+vm: {max_attempts: 3, start: {run: vm-start}}",
+                         "@@ script vm-start, line 2",
+                         " b",
+                         " c",
+                         "-serve --port 80",
+                         "+serve --port 81",
+                         " d",
+                         " e",
+                         "@@ script vm-start, line 9",
+                         " h",
+                         " i",
+                         "+j"};
+  const auto planned = [&](const api::Identity& who) {
+    return read<api::PlanView>(send_as(who, "POST", "/v1/plan/manifest", next)).changes().at(0);
+  };
+  const auto newest = [&](const api::Identity& who) {
+    return read<api::HistoryView>(send_as(who, "GET", "/v1/resources/shop/history"))
+        .revisions()
+        .at(0);
+  };
+  EXPECT_EQ(test::texts(planned(alice).diff()), diff);
+  EXPECT_EQ(test::texts(planned({Role::reader}).details()), details);
+  EXPECT_TRUE(planned({Role::reader}).diff().empty());
+  EXPECT_EQ(
+      test::texts(
+          read<api::ApplyAnswer>(send_as(alice, "PUT", shop_path, next)).changes().at(0).diff()),
+      diff);
+  EXPECT_EQ(test::texts(newest(alice).diff()), diff);
+  EXPECT_EQ(test::texts(newest({Role::reader}).details()), details);
+  EXPECT_TRUE(newest({Role::reader}).diff().empty());
+}
+
+TEST_F(ManifestTest, ADiffHasNoPasswords) {
+  put(shop_with({"export DB_PASSWORD=hunter1"}));
+  const std::string body =
+      send_as(
+          alice, "PUT", shop_path,
+          shop_with({"export DB_PASSWORD='hunter2 x'", "redis-server --requirepass hunter3",
+                     "redis-cli -a hunter3 ping",
+                     "curl https://me:hunter4@example.org/ -H 'Authorization: Bearer hunter5'",
+                     "tool --token hunter6 --password $FROM_ENV",
+                     R"(echo '{"api_key": "hunter7"}')", "cat <<END", "-----BEGIN PRIVATE KEY-----",
+                     "hunter8", "-----END PRIVATE KEY-----", "END", "proxy_pass http://backend;"}))
+          .body;
+  EXPECT_EQ(body.find("hunter"), body.npos) << body;
+  for (const char* kept :
+       {"+redis-cli -a *** ping", "--password $FROM_ENV", "+proxy_pass http://backend;"})
+    expect_part(body, kept);
 }
 
 TEST_F(SettingsTest, AConflictNamesNoInternalField) {

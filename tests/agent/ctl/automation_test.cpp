@@ -56,10 +56,10 @@ TEST_F(Automation, GetSkipsTheVmOfAnImageBuild) {
 TEST_F(Automation, GetWarnsIfItsOutputWouldChangeTheResource) {
   store(two_stores_);
   script("POST /v1/plan", message<api::PlanView>("changes {name: 'db' change: changed details: "
-                                                 "'type or scripts: changed'}"));
+                                                 "'script db-start: changed'}"));
   EXPECT_EQ(run({"get", "db"}), exit_done);
   EXPECT_EQ(err_,
-            "warning: applying this manifest here would change db: type or scripts: changed\n");
+            "warning: applying this manifest here would change db: script db-start: changed\n");
 }
 
 TEST_F(Automation, GetRefusesAResourceThatIsBeingDeleted) {

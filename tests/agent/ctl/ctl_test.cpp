@@ -60,7 +60,7 @@ constexpr const char* manifest =
 
 TEST_F(Ctl, StatusShowsProblemsWithHints) {
   script("GET /v1/status",
-         cluster("degraded", "running", "absent", "no host can take it: node1 full"));
+         cluster("degraded", "running", "pending", "no host can take it: node1 full"));
   EXPECT_EQ(run({"status"}), exit_done);
   EXPECT_EQ(out_,
             "leader: node1 (id 1, term 3)\n"
@@ -68,14 +68,15 @@ TEST_F(Ctl, StatusShowsProblemsWithHints) {
             "\n"
             "2 problems:\n"
             "- node2 is lost: no report for 12 s\n"
-            "    => check the host; if it is powered off, run: agentctl host confirm-lost node2\n"
-            "- mine-other-1 is absent: no host can take it: node1 full\n"
+            "    => start or repair the host, and it rejoins by itself. If it is gone for good, "
+            "run: agentctl host remove node2\n"
+            "- mine-other-1 is not running: no host can take it: node1 full\n"
             "    => see: agentctl describe mine-other-1\n"
             "\n"
             "pair mine: degraded, 1 of 2 running\n"
             "INSTANCE      ROLES        ADDRESS     HOST   STATE    HEALTH\n"
             "mine-one-1    one          10.77.1.11  node1  running  passing\n"
-            "mine-other-1  other,spare  10.77.1.12  -      absent   unknown\n");
+            "mine-other-1  other,spare  10.77.1.12  -      pending  unknown\n");
   EXPECT_EQ(err_, "");
 }
 
@@ -161,7 +162,7 @@ TEST_F(Ctl, ApplyWaitsThroughALeaderChange) {
   leaderless.set_no_leader("missing: node2");
   const auto ok = [](const api::StatusView& view) { return ApiResponse{200, api::to_json(view)}; };
   script("GET /v1/status",
-         {ok(cluster("converging", "booting", "absent", "waits for one")), ok(leaderless),
+         {ok(cluster("converging", "booting", "pending", "waits for one")), ok(leaderless),
           ok(leaderless), api::outcome_unknown("the leader changed"),
           ok(cluster("converging", "running", "starting")),
           ok(cluster("running", "running", "running"))});
@@ -182,12 +183,45 @@ TEST_F(Ctl, ApplyWaitsThroughALeaderChange) {
 
 TEST(ProgressTest, LinesDoNotRepeatTheState) {
   Progress progress({{"mine", Ensure::running}});
-  api::StatusView view = cluster("converging", "starting", "absent", "declared");
+  api::StatusView view = cluster("converging", "starting", "pending", "declared");
   auto& instances = *view.mutable_resources(0)->mutable_instances();
   merge(instances[0], "reason: 'start is in progress' reason_code: 'action_in_progress'");
   instances[1].set_reason_code("action_planned");
   EXPECT_EQ(progress.update(view, {}), std::vector<std::string>{"mine-one-1: starting on node1"});
   EXPECT_TRUE(progress.update(view, {}).empty());
+}
+
+TEST_F(Ctl, ApplyPrintsTheRepairsThatHappenWhileItWaits) {
+  script("POST /v1/apply", message<api::ApplyAnswer>("changes { name: 'mine' change: changed }"));
+  const auto with = [](const std::string& state, const std::string& repairs) {
+    api::StatusView view = cluster(state, "running", "running");
+    merge(*view.mutable_resources(0)->mutable_instances(0), repairs);
+    return ApiResponse{200, api::to_json(view)};
+  };
+  // The count begins again under a new leader.
+  script("GET /v1/status",
+         {with("converging", "repairs: 4 last_repair: 'of yesterday'"),
+          with("degraded", "repairs: 5 last_repair: 'it is restarted'"),
+          with("degraded", "repairs: 5 last_repair: 'it is restarted'"), with("degraded", ""),
+          with("running", "repairs: 1 last_repair: 'it is reset'")});
+  EXPECT_EQ(run({"apply", file("m.yaml", manifest), "--types", types()}), exit_done) << err_;
+  EXPECT_EQ(out_,
+            "mine: changed\n"
+            "   0 s  warning: it is restarted\n"
+            "   0 s  warning: it is reset\n"
+            "mine: running\n"
+            "done in 0 s, after 2 repairs; see: agentctl events\n");
+}
+
+TEST(ProgressTest, AGuestIsAwaitedOnRequestButNotForever) {
+  api::StatusView view = cluster("running", "running", "running");
+  view.mutable_resources(0)->mutable_instances(0)->set_guest_booting(true);
+  Progress progress({{"mine", Ensure::running}}, true, /*needs_guests=*/true);
+  EXPECT_EQ(progress.update(view, {}),
+            std::vector<std::string>{"mine-one-1: waiting for the guest to boot"});
+  EXPECT_FALSE(progress.reached());
+  EXPECT_EQ(progress.update(view, convergence::guest_agent_timeout).size(), 1U);
+  EXPECT_TRUE(progress.reached());
 }
 
 TEST(ProgressTest, ACloudErrorIsShownAlthoughTheStateStays) {
@@ -319,7 +353,7 @@ TEST_F(Ctl, ALinkNeedsAWebAddress) {
 
 TEST_F(Ctl, ApplyTimesOut) {
   script("POST /v1/apply", api::ApplyAnswer{});
-  script("GET /v1/status", cluster("converging", "running", "absent", "no host can take it"));
+  script("GET /v1/status", cluster("converging", "running", "pending", "no host can take it"));
   EXPECT_EQ(run({"apply", "--timeout", "1s", "--types", types(), "--output", "json",
                  file("m.yaml", manifest)}),
             exit_failed);

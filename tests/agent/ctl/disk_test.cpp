@@ -164,9 +164,9 @@ TEST_F(Ctl, DiskAbandonWaitsUntilItsInstanceHasAVm) {
   script("POST /v1/disks/abandon", message<api::ApplyAnswer>("changes { change: abandoned }"));
   const auto status = [](const std::string& state) {
     return message<api::StatusView>("resources { ensure: running instances { name: 'db-1' state: " +
-                                    state + " } instances { name: 'db-2' state: absent } }");
+                                    state + " } instances { name: 'db-2' state: pending } }");
   };
-  script("GET /v1/status", status("absent"));
+  script("GET /v1/status", status("pending"));
   EXPECT_EQ(run({"disk", "abandon", "db-1", "--yes", "--timeout", "1s"}), exit_failed);
   script("GET /v1/status", status("booting"));
   EXPECT_EQ(run({"disk", "abandon", "db-1", "--yes"}), exit_done) << err_;

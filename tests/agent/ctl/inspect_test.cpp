@@ -29,7 +29,7 @@ api::InstanceRow instance(const std::string& name, const std::string& state,
   auto row = message<api::InstanceRow>("roles: 'server' address: '10.77.1.11' state: " + state +
                                        " health: " + health);
   row.set_name(name);
-  if (state != "absent") row.set_host(on);
+  if (state != "pending") row.set_host(on);
   row.set_reason(reason);
   return row;
 }
@@ -51,6 +51,7 @@ api::StatusView large() {
           name, "failed", "start of server failed 4 times: exit status 1: port 80 is in use");
     } else if (i > 32) {
       *web.add_instances() = instance(name, "unknown", "host node4 is offline", "node4");
+      web.mutable_instances()->rbegin()->set_reason_code("host_unreachable");
     } else {
       *web.add_instances() = instance(name, "running");
     }
@@ -91,7 +92,7 @@ TEST(Status, WorkInProgressIsNotAProblem) {
   auto web = message<api::ResourceRow>(
       R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("myweb-server-1", "booting");
-  *web.add_instances() = instance("myweb-server-2", "absent", "waits for database");
+  *web.add_instances() = instance("myweb-server-2", "pending", "waits for database");
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   *view.add_resources() = web;
@@ -138,12 +139,53 @@ std::string remedies_in(api::StatusView view) {
 TEST(Status, TheRemediesOfAHostFollowItsFencing) {
   api::StatusView view;
   api::HostRow& lost = *view.add_hosts() = host("node2", "lost", "no heartbeat for 9 s");
-  EXPECT_EQ(remedies_in(view), "confirm_lost node2; show_host node2; ");
+  EXPECT_EQ(remedies_in(view), "show_host node2; ") << "nothing waits for a confirmation";
   lost.set_reason_code(api::HostReason::rival_cluster);
   EXPECT_EQ(remedies_in(view), "show_host node2; ");
   lost.set_reason_code(api::HostReason::unreachable);
   lost.set_fencing_status(api::Fencing::confirmed);
   EXPECT_EQ(remedies_in(view), "remove_host node2; show_host node2; ");
+}
+
+TEST(Status, ALostHostIsDescribedByWhatHasBecomeOfItsVms) {
+  auto view = message<api::StatusView>(R"pb(
+    hosts {
+      name: "node2"
+      state: lost
+      reason: "down since 09:53 UTC"
+      down_since: "2027-01-04T09:53:10Z"
+      last_instances: [ "a", "b", "deleted" ]
+    }
+    hosts {
+      name: "node3"
+      state: lost
+      reason: "down since 08:00 UTC"
+      down_since: "2027-01-04T08:00:00Z"
+      last_instances: "c"
+    }
+    resources { ensure: running })pb");
+  auto& rows = *view.mutable_resources(0)->mutable_instances();
+  for (const char* name : {"a", "b", "c", "bystander"}) *rows.Add() = instance(name, "running");
+  const auto advises_confirmation = [&](std::size_t host) {
+    return problems::find_problems(view).at(host).hint.find("confirm-lost") != std::string::npos;
+  };
+  EXPECT_EQ(problems::find_problems(view).at(0).text,
+            "node2 has been down since 09:53 UTC. Its 2 VMs run on node1.");
+  EXPECT_EQ(problems::find_problems(view).at(1).text,
+            "node3 has been down since 08:00 UTC. Its VM runs on node1.");
+  EXPECT_FALSE(advises_confirmation(0));
+
+  rows[1] = instance("b", "pending", "no host can take it");
+  rows[1].set_reason_code("insufficient_capacity");
+  EXPECT_EQ(problems::find_problems(view).at(0).text,
+            "node2 has been down since 09:53 UTC. 1 of its 2 VMs runs on node1. b is not running.");
+  EXPECT_FALSE(advises_confirmation(0));
+
+  rows[1].set_reason_code("host_unreachable");
+  EXPECT_TRUE(advises_confirmation(0));
+  EXPECT_FALSE(advises_confirmation(1));
+  EXPECT_TRUE(
+      remedies_in(view).starts_with("confirm_lost node2; show_host node2; show_host node3;"));
 }
 
 TEST(Status, TheOutputOfAGuestCannotChooseARemedy) {
@@ -184,7 +226,7 @@ TEST(WatchTest, ReportsChangesAndProgress) {
       R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("a-1", "running");
   *web.add_instances() = instance("a-2", "booting");
-  *web.add_instances() = instance("a-3", "absent", "waits for a");
+  *web.add_instances() = instance("a-3", "pending", "waits for a");
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   *view.add_hosts() = host("node1", "online");
@@ -192,7 +234,7 @@ TEST(WatchTest, ReportsChangesAndProgress) {
   Watch watch;
   EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first update reports no changes";
   *view.mutable_resources(0)->mutable_instances(2) = instance("a-3", "booting");
-  EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: absent => booting on node1"});
+  EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: pending => booting on node1"});
   EXPECT_EQ(watch.progress(view, {}),
             "[========>               ] myweb: 1 of 3 running\n"
             "  a-2 booting for more than 3 s on node1\n"

@@ -132,7 +132,7 @@ def waits_for_disk(row, host):
 
     A VM that may still run there needs a confirmation before its disk can be abandoned.
     """
-    command = {"unknown": f"host confirm-lost {host.name}", "absent": f"disk abandon {row['name']}"}
+    command = {"unknown": f"host confirm-lost {host.name}", "pending": f"disk abandon {row['name']}"}
     return (row["reason_code"] == "disk_unavailable" and host.name in row["reason"]
             and row["state"] in command and f"agentctl {command[row['state']]}" in row["reason"])
 

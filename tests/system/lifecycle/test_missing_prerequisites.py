@@ -75,7 +75,7 @@ def test_each_missing_prerequisite_is_reported_and_other_resources_converge(lack
     for name in ("noimage", "nohost", "nomemory", "nowhere"):
         row = resource(lacking, name)
         assert row["state"] == "failed"
-        assert row["instances"][0]["state"] == "absent"
+        assert row["instances"][0]["state"] == "pending"
         assert reason(lacking, name).startswith("no eligible host: ")
 
 
