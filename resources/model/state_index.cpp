@@ -332,7 +332,12 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.lost = on;
     copies.lost_seen = true;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !on->confirmed_lost;
-    if (on->maintenance) copies.unknown = lost_in_maintenance(*on);
+    // The maintenance does not concern an instance that had failed over before it began.
+    const auto is_newer = [&](const Observed* other) {
+      return other->incarnation > seen.incarnation && !other->disk_unused;
+    };
+    if (on->maintenance && std::ranges::none_of(observed(seen.name), is_newer))
+      copies.unknown = lost_in_maintenance(*on);
   } else if (on->state == HostState::stopped) {
     // A disk counts like a VM. A start elsewhere would use an empty disk, and this one would be
     // removed as stale when the host returns.
