@@ -1,10 +1,11 @@
 // Measures the leader's messages and CPU time per second in a large simulated cluster of production
 // agents. It includes the election, leases, reports, planning and serialization, but not sockets or
-// encryption.
+// encryption. It also measures the CPU time of a status, which predicts the loss of each host.
 //
 // Usage: build/bin/bench_cluster [--hosts 1000] [--voters 5] [--instances 1000] [--output json]
 #include <time.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -73,6 +74,18 @@ class Bench {
     return result_;
   }
 
+  // Returns the least CPU time of five requests for the status, in milliseconds.
+  double time_status() {
+    auto least = std::chrono::nanoseconds::max();
+    for (int round = 0; round < 5; ++round) {
+      const auto began = cpu_now();
+      const auto reply = cluster_.request(*cluster_.leader(), "GET", "/v1/status", "");
+      while (!*reply) cluster_.run_for(1ms);
+      least = std::min(least, cpu_now() - began);
+    }
+    return std::chrono::duration<double, std::milli>(least).count();
+  }
+
  private:
   ClusterOptions options(unsigned hosts, unsigned voters) {
     ClusterOptions made;
@@ -139,14 +152,16 @@ int main(int argc, char** argv) {
   }
   const Measured it = bench.idle();
   const char* const format =
-      json ? "{\"hosts\": %u, \"voters\": %u, \"instances\": %u, \"sent_per_s\": %.0f, "
-             "\"received_per_s\": %.0f, \"sent_kib_per_s\": %.0f, \"received_kib_per_s\": %.0f, "
-             "\"cpu_decide_ms_per_s\": %.1f, \"cpu_wire_ms_per_s\": %.1f}\n"
-           : "%u hosts, %u voters, %u instances, idle; the leader, per second:\n"
-             "  messages  %.0f sent, %.0f received\n"
-             "  bytes     %.0f KiB sent, %.0f KiB received\n"
-             "  CPU       %.1f ms deciding, %.1f ms for the wire format\n";
+      json
+          ? "{\"hosts\": %u, \"voters\": %u, \"instances\": %u, \"sent_per_s\": %.0f, "
+            "\"received_per_s\": %.0f, \"sent_kib_per_s\": %.0f, \"received_kib_per_s\": %.0f, "
+            "\"cpu_decide_ms_per_s\": %.1f, \"cpu_wire_ms_per_s\": %.1f, \"cpu_status_ms\": %.1f}\n"
+          : "%u hosts, %u voters, %u instances, idle; the leader, per second:\n"
+            "  messages  %.0f sent, %.0f received\n"
+            "  bytes     %.0f KiB sent, %.0f KiB received\n"
+            "  CPU       %.1f ms deciding, %.1f ms for the wire format\n"
+            "a status takes %.1f ms of CPU time\n";
   std::printf(format, hosts, voters, instances, it.sent, it.received, it.bytes_sent / 1024,
-              it.bytes_received / 1024, it.decide_ms, it.wire_ms);
+              it.bytes_received / 1024, it.decide_ms, it.wire_ms, bench.time_status());
   return 0;
 }
