@@ -155,7 +155,7 @@ Remedies backup_remedies(const api::ResourceRow& resource, const std::string& ki
   if (kind == "backup") made.push_back({"back_up", {resource.name()}});
   if (kind == "verify") made.push_back({"verify_backup", {resource.name()}});
   if (kind == "prune") made.push_back({"prune_backups", {resource.name()}});
-  made.push_back({"show_storage"});
+  made.push_back({"show_backups"});
   return made;
 }
 

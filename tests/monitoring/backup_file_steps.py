@@ -6,7 +6,7 @@ def download_note(page):
     into = page.cluster.directory / "downloads"
     page.browser.execute_cdp_cmd("Browser.setDownloadBehavior",
                                  {"behavior": "allow", "downloadPath": str(into)})
-    page.go("vm/myweb-database-1")
+    page.go("vm/myweb-database-1/backups")
     page.click("a[href^='#/files/']")
     page.shows("#files", "members/", "note")
     page.click("#files a[href*='members']")

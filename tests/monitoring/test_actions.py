@@ -100,6 +100,7 @@ def test_a_scale_in_names_its_vms_and_can_be_rolled_back(page, cluster):
     assert desired_size(cluster) == 3
     page.confirm("farm")
     assert desired_size(cluster) == 2
+    page.tab("History")
     page.shows("[aria-label=History]", "scaled")
     page.click("[aria-label='Roll back farm 1']")
     page.confirm("farm")
@@ -115,6 +116,31 @@ def test_one_vm_stops_and_starts(page):
     page.begin("start_vm")
     page.confirm()
     page.shows("#facts .state", "running")
+
+
+def test_the_power_menu_outlasts_an_update_and_works_with_the_keyboard(page, cluster):
+    page.go("vm/farm-box-1")
+    page.click(".menu summary")
+    page.shows(".menu[open]", "Restart", "Stop", "Reset", "Rescue from a CD")
+    page.screenshot("power-menu")
+    cluster.agentctl(page.host, "stop", "farm-box-1", "--force")
+    page.shows(".menu[open]", "Start")
+    page.press(Keys.ESCAPE)
+    assert not page.find(".menu[open]")
+    page.press(Keys.ENTER, Keys.TAB, Keys.ENTER)
+    page.confirm()
+    page.shows("#facts .state", "running")
+
+
+def test_the_job_bar_covers_nothing(page):
+    page.go("vm/farm-box-1")
+    page.begin("restart_vm")
+    page.confirm()
+    page.shows("#job-bar", "Restart farm-box-1")
+    content, bar = (page.find(selector)[0].rect for selector in ("#page", "#job-bar"))
+    assert content["y"] + content["height"] <= bar["y"] + 1
+    assert bar["y"] + bar["height"] <= page.script("return innerHeight") + 1
+    page.shows("#job-bar", "Restart farm-box-1 succeeded")
 
 
 def test_a_bulk_action_reaches_only_visible_vms_and_ends_at_a_lost_answer(page, cluster):
@@ -197,7 +223,7 @@ def test_the_form_for_a_new_vm_keeps_its_input(page, cluster, tmp_path):
 
 
 def test_a_form_does_not_overwrite_another_change(page, cluster):
-    page.go("vm/farm-box-1")
+    page.go("vm/farm-box-1/hardware")
     page.begin("resize_vm")
     page.refuses("vm_mem", "plenty")
     page.fill(vm_mem="96M")
@@ -212,6 +238,29 @@ def test_a_form_does_not_overwrite_another_change(page, cluster):
     page.shows("[aria-label=Hardware]", "96 MiB", "2 vCPUs")
 
 
+def test_a_form_says_that_it_restarts_and_can_defer_that(page, cluster):
+    def rows():
+        return samples.resource(cluster, "farm")["instances"]
+
+    page.wait_until(lambda: all(row["state"] == "running" and not row["reason"] for row in rows()),
+                    "the last change is complete", 120)
+    before = [row["incarnation"] for row in rows()]
+    page.go("vm/farm-box-1/hardware")
+    page.begin("resize_vm", vm_mem="80M")
+    page.shows(SUBMIT, "Apply and restart")
+    page.screenshot("restart-offer")
+    page.click("[name=defer_restart]")
+    page.wait_until(lambda: page.text(f"{SUBMIT}:enabled") == "Apply", "the button restarts nothing")
+    page.confirm()
+    page.shows(".summary", "outdated")
+    page.screenshot("restart-deferred")
+    assert [row["incarnation"] for row in rows()] == before
+    page.begin("restart_vm")
+    page.confirm()
+    page.wait_until(lambda: "outdated" not in page.text(".summary"), "the restart applies the change")
+    assert [row["incarnation"] for row in rows()][1:] == before[1:]
+
+
 def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
     def change(button, row, name=None, **values):
         page.click(f"{HARDWARE} [aria-label='{button}']")
@@ -224,7 +273,7 @@ def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
         cluster.agentctl(page.host, "image", "import", tmp_path / name)
     samples.apply(cluster, page.host, "generic: {pc: {ensure: stopped, vm_mem: 64M, "
                   "vm: {ip: 10.77.5.20, name: pc1, image: mini.qcow2}}}", "--no-wait")
-    page.go("vm/pc1")
+    page.go("vm/pc1/hardware")
     change("Grow pc1", "3 GiB", disk_size="3G")
     page.begin("add_disk", name="files", size="1G")
     page.confirm()
@@ -233,6 +282,9 @@ def test_the_forms_change_each_kind_of_device(page, cluster, tmp_path):
     change("Edit pc1 1", "10.77.5.22", **{"interfaces.1.ip": "10.77.5.22"})
     change("Add CD pc1", "first.iso")
     change("Change pc1 0", "second.iso", **{"cdrom.0": "second.iso"})
+    page.begin("limit_io", disk_iops=500)
+    page.confirm()
+    page.shows(HARDWARE, "Disk requests per second: 500")
     change("Remove pc1 files", "Disk files", "files")
     change("Remove pc1 0", "10.77.5.20")
     change("Remove pc1 0", "second.iso")

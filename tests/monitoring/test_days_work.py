@@ -43,7 +43,7 @@ def cluster_with_the_web_image():
 @pytest.fixture(scope="module", name="page")
 def page_with_a_repository(cluster):
     with page_of(cluster, cluster.host(1), "admin") as page:
-        page.go("storage")
+        page.go("backups")
         page.begin("add_repository", name="nas", url=cluster.directory / "nas",
                    password=backups.PASSWORD)
         page.confirm()
@@ -93,7 +93,7 @@ def type_in_both_consoles(page):
                 page.browser, lambda action=action: page.begin(action))) as console:
             check(console, page.cluster, name)
     Instance(page.cluster, name).shell(f"echo '{MARKUP}' >/dev/ttyS0")
-    page.begin("logs")
+    page.tab("Logs")
     page.shows("pre", MARKUP)
     assert not page.find("img")
     page.screenshot("logs")
@@ -101,12 +101,13 @@ def type_in_both_consoles(page):
 
 def take_a_snapshot_and_a_backup(page):
     Instance(page.cluster, DATABASE).shell("echo morning >/data/note")
-    page.go("resource/myweb")
+    page.go("resource/myweb/snapshots")
     page.begin("take_snapshot", name="morning")
     page.confirm()
     page.shows("[aria-label=Snapshots]", "morning", "available")
     page.shows("#job-bar .warn", "does not survive a failover")
     page.click("#job-bar .warn button")
+    page.tab("Backups")
     page.begin("back_up")
     page.confirm()
     page.shows("#job-bar", "Backup myweb")
@@ -115,7 +116,7 @@ def take_a_snapshot_and_a_backup(page):
 
 
 def schedule_backups(page):
-    page.go(f"vm/{DATABASE}")
+    page.go(f"vm/{DATABASE}/backups")
     page.begin("schedule_backups", **{"backup.keep.daily": 7})
     page.refuses("backup.every", "often")
     page.screenshot("schedule-error")
@@ -143,7 +144,9 @@ def drain_a_host(page):
 def restore_the_backup(page):
     database = Instance(page.cluster, DATABASE)
     database.shell("echo evening >/data/note")
-    page.go("storage")
+    page.go("backups")
+    page.shows("[aria-label=Resources]", "myweb", "to nas", " ago")
+    page.screenshot("backups")
     page.begin("restore_backup")
     page.shows("dialog", f"will replace the disks of {DATABASE}")
     page.screenshot("restore")
@@ -151,8 +154,10 @@ def restore_the_backup(page):
     page.shows("#job-bar", "Restore myweb succeeded", seconds=SECONDS)
     database.wait_until_in_sync()
     assert database.shell("cat /data/note").strip() == "morning"
+    page.go("storage")
     page.shows("[aria-label='Retained disks']", DATABASE)
     page.screenshot("storage")
+    page.go("backups")
     page.click("[aria-label='Backup jobs'] a")
     page.shows("#facts", "succeeded", "root")
     page.screenshot("job")
@@ -167,7 +172,7 @@ def watch_a_power_cut_heal(page):
         victim.power_cut()
         page.shows("#wrong", f"{victim.name} is lost", "Confirm lost")
         for screen in (f"vm/{vm['name']}", "vms", "resource/myweb", f"host/{victim.name}",
-                       "storage", "jobs", "settings", ""):
+                       "hosts", "backups", "storage", "jobs", "settings", ""):
             page.go(screen)
             page.wait_until(lambda: "Loading" not in page.text("main"), "the screen has loaded", 60)
             page.screenshot("failure-" + (screen.split("/")[0] or "overview"))
@@ -195,12 +200,13 @@ def look_at_the_graphs(page):
 
 def look_as_a_reader(page):
     page.load("reader")
-    for screen, word in (("", "myweb"), ("vms", DATABASE), ("resource/myweb", "morning"),
-                         (f"vm/{DATABASE}", "morning"), ("host/node1", "hypervisor"),
-                         ("storage", "not yet"), ("editor", "Not allowed"), ("jobs", "Restore")):
+    for screen, word in (("", "myweb"), ("vms", DATABASE), ("resource/myweb/snapshots", "morning"),
+                         (f"vm/{DATABASE}/snapshots", "morning"), ("host/node1", "hypervisor"),
+                         ("hosts", "leader"), ("storage", "morning"), ("backups", "not yet"),
+                         ("editor", "Not allowed"), ("jobs", "Restore")):
         page.go(screen)
         page.shows("main", word)
-        assert not page.find("[data-action], main button.button"), screen
+        assert not page.find("[data-action], main button.button, .menu"), screen
     assert not page.text("#banners")
     page.screenshot("jobs")
     token = page.script("return sessionStorage.token")

@@ -32,7 +32,7 @@ def test_the_graphs_fill_by_themselves_and_work_with_a_keyboard(cluster, vm):
 
         for kind, name in (("vm", vm), ("host", "node2")):
             browser.get(f"http://127.0.0.1:{forward.port}/#/{kind}/{name}")
-            shows(".usage", r"used [\d.]+ %.*used [\d.]+ [MG]iB.*in [\d.]+ \w+/s")
+            shows(".usage", r"used [\d.]+ %.*(used|on the host) [\d.]+ [MG]iB.*in [\d.]+ \w+/s")
             browser.save_screenshot(str(BUILD / "monitoring" / f"usage-{kind}.png"))
             browser.find_element(By.XPATH, "//button[.='24 hours']").send_keys(Keys.ENTER)
             shows(".usage [aria-pressed=true]", "24 hours")

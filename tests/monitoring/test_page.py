@@ -4,6 +4,7 @@ The tests save screenshots in build/monitoring/.
 """
 
 import json
+import re
 
 import pytest
 from selenium.webdriver.common.by import By
@@ -41,6 +42,9 @@ def test_the_page_shows_the_loss_of_the_leader(running):
             page.shows("#facts", f"{new.name} is the leader")
             page.shows("#events", f"{new.name} leads in term", f"{leader.name} is lost")
             page.screenshot("host-lost")
+            page.click("#menu [href='#/hosts']")
+            page.shows(f"tr:has([href='#/host/{leader.name}'])", "lost")
+            page.go("")
         finally:
             running.boot(leader)
         page.shows("#headline", "Cluster healthy", seconds=120)
@@ -111,14 +115,14 @@ def test_the_screen_of_a_vm_opens_with_the_keyboard(running):
 def test_one_vm_is_rolled_back_and_migrated(running):
     vm = Instance(running, "farm-node-1")
     with page_of(running, running.leader(), "operator") as page:
-        page.go("vm/farm-node-1")
+        page.go("vm/farm-node-1/snapshots")
         page.begin("take_snapshot", name="clean")
         page.confirm()
         page.shows("[aria-label=Snapshots]", "clean")
         vm.shell("touch /data/unwanted; sync")
         page.begin("roll_back_snapshot")
         page.click("[name=no_undo]")
-        page.shows("dialog", "Everything that was written since is lost")
+        page.shows("dialog", "Everything that was written since is lost", "Roll back and restart")
         page.confirm("farm-node-1")
         page.shows("#job-bar", "Snapshot rollback farm-node-1 succeeded", seconds=120)
         assert "unwanted" not in vm.shell("ls /data")
@@ -131,6 +135,51 @@ def test_one_vm_is_rolled_back_and_migrated(running):
         page.confirm()
         page.shows("#job-bar", "Migrate farm-node-1 succeeded", seconds=120)
         page.shows("#facts", f"on {other}")
+
+
+def test_a_vm_shows_the_memory_that_its_guest_uses(running):
+    meminfo = dict(re.findall(r"(\w+): +(\d+)", Instance(running, "farm-node-2").shell("cat /proc/meminfo")))
+    used_mib = (int(meminfo["MemTotal"]) - int(meminfo["MemAvailable"])) / 1024
+    with page_of(running, running.leader()) as page:
+        page.go("vms")
+        row = "tr:has([href='#/vm/farm-node-2'])"
+        page.shows(row, "MiB used", seconds=120)
+        assert int(re.search(r"(\d+) MiB used", page.text(row))[1]) == pytest.approx(used_mib, abs=8)
+        page.go("vm/farm-node-2")
+        page.shows(".usage", "MiB\non the host")
+        page.screenshot("vm-memory")
+
+
+def test_a_drill_shows_its_times(running):
+    before = Instance(running, "farm-node-3").row()["host"]
+    with page_of(running, running.leader(), "operator") as page:
+        page.go("vm/farm-node-3")
+        page.begin("drill")
+        page.shows("dialog .preview", f"farm-node-3: is killed on {before}")
+        page.screenshot("drill")
+        page.confirm("farm")
+        page.shows("#job-bar", "Drill farm succeeded", seconds=180)
+        assert Instance(running, "farm-node-3").row()["host"] != before
+        page.click("#job-bar a[href^='#/job/']")
+        page.shows("[aria-label='Recovery time']", "Measured", "total")
+        page.screenshot("drill-times")
+
+
+def test_a_rehearsal_tries_the_text_of_the_editor_and_applies_nothing(running):
+    text = ("generic:\n  tried:\n    ensure: running\n    vm_mem: 128 MiB\n"
+            "    node: {ip: 10.77.7.1, image: mini.qcow2, start: 'echo old >/run/version'}\n")
+    apply(running, running.leader(), text)
+    with page_of(running, running.leader(), "operator") as page:
+        page.go("resource/tried")
+        page.begin("rehearse")
+        page.plan(text.replace("old", "new"))
+        page.click("#rehearse")
+        page.fill(check="grep new /run/version")
+        page.screenshot("rehearsal")
+        page.confirm()
+        page.shows("#job-bar", "Rehearsal tried succeeded", seconds=180)
+    assert Instance(running, "tried-node-1").shell("cat /run/version") == "old"
+    running.agentctl(running.leader(), "delete", "--yes", "tried")
 
 
 def test_an_autoscaled_role_has_a_plot(running):

@@ -7,6 +7,7 @@ from harness import disks, samples
 from harness.internet import MIRROR, Internet
 from harness.network import run
 from harness.replication import Instance
+from web_page import SUBMIT
 
 HARDWARE = "[aria-label=Hardware]"
 SECONDS = 180
@@ -17,6 +18,8 @@ def _open(page, resource):
     """Opens the screen of a resource's only VM, and returns that VM."""
     page.go(f"resource/{resource}")
     page.click("td a[href^='#/vm/']")
+    page.shows("#tabs", "Hardware")
+    page.tab("Hardware")
     page.shows(HARDWARE, "Root disk")
     return Instance(page.cluster, *samples.instances(page.cluster, resource))
 
@@ -37,9 +40,20 @@ def _confirm_restart(page, vm):
     """Submits a dialog whose plan must announce a restart, and waits for that restart."""
     before = vm.row()["incarnation"]
     page.shows("dialog .preview", "VMs to restart", vm.name)
+    page.shows(SUBMIT, "and restart")
     page.confirm()
     page.wait_until(lambda: vm.row()["incarnation"] != before, f"{vm.name} restarts", SECONDS)
     _wait_until_protected(page, vm)
+
+
+def _confirm_live(page, vm, has_effect):
+    """Submits a dialog that must not restart the VM, and waits for its effect."""
+    before = vm.row()["incarnation"]
+    page.shows("dialog .preview", "without a restart")
+    assert "restart" not in page.text(SUBMIT)
+    page.confirm()
+    page.wait_until(has_effect, f"{vm.name} has changed", SECONDS)
+    assert vm.row()["incarnation"] == before
 
 
 def _delete(page, resource):
@@ -96,8 +110,7 @@ def install_from_an_iso(page):
         disks.write(address, place, "installed")
     _wait_until_protected(page, vm)
     page.begin("remove_cd")
-    _confirm_restart(page, vm)
-    assert disks.INSTALLER not in vm.primary().virsh("dumpxml", vm.name)
+    _confirm_live(page, vm, lambda: disks.INSTALLER not in vm.primary().virsh("dumpxml", vm.name))
     disks.wait_until_up(page.cluster, address)
     disks.write(address, disks.FILE, "morning")
     _restore_beside_the_original(page)
@@ -106,6 +119,7 @@ def install_from_an_iso(page):
 
 
 def _restore_beside_the_original(page):
+    page.tab("Backups")
     page.begin("back_up")
     page.confirm()
     page.shows("[aria-label=Backups] table", "nas", seconds=SECONDS)
@@ -126,9 +140,7 @@ def _restore_beside_the_original(page):
     with pytest.raises(OSError):
         disks.read(address, disks.FILE)
     page.begin("connect_network")
-    _confirm_restart(page, copy)
-    disks.wait_until_up(page.cluster, address)
-    assert disks.read(address, disks.FILE) == "morning"
+    _confirm_live(page, copy, lambda: disks.read(address, disks.FILE) == "morning")
     _delete(page, "archive")
 
 
@@ -153,12 +165,14 @@ def change_and_clone_a_vm(page):
     page.shows("#facts", f"on {replica}", seconds=SECONDS)
     _wait_until_protected(page, vm)
 
+    page.tab("Snapshots")
     page.begin("take_snapshot", name="morning")
     page.confirm()
     page.shows("[aria-label=Snapshots]", "morning", "available")
     vm.shell("echo evening >/data/note && sync")
     _clone(page, vm)
     _open(page, "notes")
+    page.tab("Snapshots")
     page.begin("roll_back_snapshot")
     page.confirm(vm.name)
     page.shows("#job-bar", f"Snapshot rollback {vm.name} succeeded", seconds=SECONDS)

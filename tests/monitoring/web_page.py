@@ -62,10 +62,17 @@ class Page:
             with contextlib.suppress(WebDriverException):
                 element = self.find(f"{selector}:not(:disabled)")[0]
                 self.script("arguments[0].scrollIntoView({block: 'center'})", element)
+                for menu in element.find_elements(By.XPATH, "ancestor::details[@class='menu' and not(@open)]"):
+                    menu.click()
                 element.click()
                 return True
             return False
         self.wait_until(clicked, f"{selector} is clicked")
+
+    def tab(self, title):
+        """Opens a tab of the current screen."""
+        self.click("#tabs a:first-child" if title == "Summary" else f"#tabs a[href$='/{title.lower()}']")
+        self.shows("#tabs [aria-current]", title)
 
     def press(self, *keys):
         ActionChains(self.browser).send_keys(*keys).perform()
@@ -123,10 +130,10 @@ class Page:
         for suffix, width, height in (("-phone", 360, 1400), ("", 1360, 1000)):
             command("Emulation.setDeviceMetricsOverride",
                     {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
-            self.script("scrollTo(0, 0)")
+            self.script("document.getElementById('page').scrollTo(0, 0)")
             (SCREENSHOTS / f"{name}{suffix}.png").write_bytes(
                 base64.b64decode(command("Page.captureScreenshot", {})["data"]))
-            assert self.script("return document.documentElement.scrollWidth") <= width, name
+            assert self.script("return document.getElementById('page').scrollWidth") <= width, name
 
 
 @contextlib.contextmanager

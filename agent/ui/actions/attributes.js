@@ -4,7 +4,8 @@
 import {ApiError, get, path, post} from "../lib/api.js";
 import {choice, field_row, input, more_fields} from "../lib/widgets.js";
 import {find_vm} from "../live/store.js";
-import {image_names, is_iso} from "./images.js";
+import {iso_names} from "./images.js";
+import {deferral_field} from "./restarts.js";
 
 export const load_settings = async (resource) =>
   ({...await get(path`v1/resources/${resource}/settings`), resource});
@@ -38,20 +39,27 @@ export function describe_interface({values}, index) {
 
 // Returns the options of a form that sends its values, or `body(values)`. `field_of(key)` is the
 // field for an error. The dry run names each restart, so the button is the consent to it.
-function change(
-  settings,
-  {text, body = (values) => ({values}), field_of = (key) => key, new_disks = false, ...options}) {
-  const {resource, role, revision} = settings,
-                         query =
-                           new URLSearchParams({planned: revision, allow_restart: true, new_disks});
-  const send = (target) => (values) =>
-    post(`${target}?${query}`, {role, ...body(values)}).catch((error) => {
-      for (const one of error.body.diagnostics ?? []) one.field = field_of(one.field);
+function change(settings, {
+  text,
+  fields,
+  body = (values) => ({values}),
+  field_of = (key) => key,
+  new_disks = false,
+  ...options
+}) {
+  const {resource, role, revision} = settings;
+  const send = (target) => ({defer_restart, ...values}) => {
+    const query =
+      new URLSearchParams({planned: revision, allow_restart: true, new_disks, defer_restart});
+    return post(`${target}?${query}`, {role, ...body(values)}).catch((error) => {
+      for (const row of error.body.diagnostics ?? []) row.field = field_of(row.field);
       throw error;
     });
+  };
   return {
     label: "Apply",
     text: [text, sharing_note(settings)].filter(Boolean).join(" "),
+    fields: [fields, deferral_field()],
     preview: send(path`v1/plan/settings/${resource}`),
     run: send(path`v1/resources/${resource}/settings`),
     name: ({changes}) => changes.some((row) => row.removes_disks) && resource,
@@ -90,15 +98,15 @@ async function interface_fields(settings, index) {
   ];
 }
 
-async function cd_field({cdroms}, index) {
-  const names = image_names(await get("v1/images")).filter(is_iso);
-  if (!names.length)
-    throw new ApiError(404, {
-      error: "The cluster has no ISO image.",
-      hint: "An admin can import one on the Storage screen."
-    });
-  return choice(`cdrom.${index}`, "ISO image", names, cdroms[index]);
-}
+const cd_field = async ({cdroms}, index) =>
+  choice(`cdrom.${index}`, "ISO image", await iso_names(), cdroms[index]);
+
+// The labels of the limits, by their keys.
+export const io_limits = {
+  disk_bandwidth: "Disk bytes per second",
+  disk_iops: "Disk requests per second",
+  network_bandwidth: "Network bytes per second"
+};
 
 export const attribute_actions = {
   resize_vm: of_hardware(
@@ -183,6 +191,21 @@ export const attribute_actions = {
       body: () => ({values: {link: "up"}}),
     })),
 
+  disconnect_network: of_hardware(
+    "Disconnect", (_, vm) => ({
+                    title: `Disconnect ${vm} from the network`,
+                    label: "Disconnect",
+                    text: "All of its interfaces lose their link, as if their cables were pulled.",
+                    body: () => ({values: {link: "down"}}),
+                  })),
+
+  limit_io:
+    of_hardware("Edit", (settings, vm) => ({
+                          title: `I/O limits of ${vm}`,
+                          fields: Object.entries(io_limits).map(
+                            ([key, label]) => setting(settings, key, label, {placeholder: "none"})),
+                        })),
+
   add_cd: of_hardware("Add CD", async (settings, vm) => ({
                                   title: `Add a CD to ${vm}`,
                                   fields: await cd_field(settings, settings.cdroms.length),
@@ -210,7 +233,7 @@ export const attribute_actions = {
       return change(settings, {
         title: `Backup schedule of ${resource}`,
         text: repositories.length ? "If you say how many backups to keep, all others are removed."
-                                  : "An admin must first add a repository on the Storage screen.",
+                                  : "An admin must first add a repository on the Backups screen.",
         fields: [
           choice("backup.to", "Repository",
                  [...repositories.map(({name}) => name), ["", "None: no scheduled backups"]],

@@ -15,6 +15,7 @@ import {
 import {follow_answer} from "../live/jobs.js";
 import {reload_data} from "../live/store.js";
 import {show_answer} from "./reports.js";
+import {offer_deferral, restarts_vms} from "./restarts.js";
 
 const typing_ms = 400;
 
@@ -64,14 +65,15 @@ function place_errors(inputs, error) {
 // Returns the element. The options are:
 //   title, label, danger     the name of the change, and the text and color of its button
 //   text, fields             what the form shows at first
-//   typed                    the values that the user has entered, by name; the form starts with
-//   them, and updates them preview(values)          the dry run, which is repeated after each
-//   change of a field show(previewed)          its elements name(previewed, values)  the name that
-//   the user must type, if any run(values, previewed, report)  the change; report(text) shows its
-//   progress done(answer)             the elements that replace the form after the change; without
-//   it, the form closes close(), reveal()        hide the form, and show it again because it has a
-//   result reload()                 replaces the form by one for the current state, after a
-//   concurrent change
+//   typed                    the user's values by name; the form starts with them and updates them
+//   preview(values)          the dry run, which is repeated after each change of a field
+//   show(previewed)          its elements
+//   restarts(previewed)      whether the change restarts VMs, which the button then says
+//   name(previewed, values)  the name that the user must type, if any
+//   run(values, previewed, report)  the change; report(text) shows its progress
+//   done(answer)             the elements that replace the form afterward; without it, it closes
+//   close(), reveal()        hide the form, and show it again because it has a result
+//   reload()                 replaces the form by one for the current state, after a conflict
 export function build_form({
   title,
   label,
@@ -81,6 +83,7 @@ export function build_form({
   typed = {},
   preview,
   show = show_answer,
+  restarts = restarts_vms,
   name,
   run,
   done,
@@ -113,6 +116,8 @@ export function build_form({
 
   function become_ready() {
     is_ready = true;
+    fill(submit, label, restarts(previewed) && " and restart");
+    offer_deferral(inputs, previewed);
     if (wanted_name())
       fill(confirmation,
            input("confirmation",

@@ -3,6 +3,8 @@ import {path, post, post_until_answered} from "../lib/api.js";
 import {checkbox, choice, href, note} from "../lib/widgets.js";
 import {show_answer, show_drain, show_rebalance, show_removal, show_upgrade} from "./reports.js";
 
+const restarts_on_move = (row) => row.restart || (row.loses_disk && row.state !== "blocked");
+
 export const host_actions = {
   show_host: {label: "Details", role: "reader", href: (name) => href("host", name)},
 
@@ -17,6 +19,7 @@ export const host_actions = {
       ],
       preview: (values) => post("v1/hosts/drain", {host, ...values, dry_run: true}),
       show: show_drain,
+      restarts: ({instances}) => instances.some(restarts_on_move),
       name: (view) => (view.unreported || view.snapshots_left_behind.length > 0 ||
                        view.instances.some((row) => row.loses_disk)) &&
         host,
@@ -24,9 +27,7 @@ export const host_actions = {
         host,
         ...values,
         limit_restarts: true,
-        restarts:
-          instances.filter((row) => row.restart || (row.loses_disk && row.state !== "blocked"))
-            .map((row) => row.instance)
+        restarts: instances.filter(restarts_on_move).map((row) => row.instance)
       }),
     })
   },
@@ -109,6 +110,7 @@ export const host_actions = {
     label: "Upgrade",
     role: "admin",
     dialog: (host) => ({
+      label: "Upgrade and reboot if needed",
       text:
         "The host is drained, runs its upgrade program, reboots if it needs to, and is undrained. Its replicas stay in place.",
       fields: [
@@ -129,6 +131,7 @@ export const host_actions = {
       title: "Rebalance the cluster",
       preview: () => post("v1/rebalance", {}),
       show: show_rebalance,
+      restarts: ({moves}) => moves.some(restarts_on_move),
       name: ({moves}) =>
         moves.find((row) => row.loses_disk || row.snapshots_left_behind.length)?.instance,
       run: (_, {moves}) =>

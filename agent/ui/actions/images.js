@@ -13,6 +13,17 @@ export const is_iso = (name) => name.endsWith(".iso");
 export const image_names =
   ({images}) => [...new Set(images.filter((row) => !row.unusable).map((row) => row.image))].sort();
 
+// Returns the ISO images for a form, which cannot open without one.
+export async function iso_names() {
+  const names = image_names(await get("v1/images")).filter(is_iso);
+  if (!names.length)
+    throw new ApiError(404, {
+      error: "The cluster has no ISO image.",
+      hint: "An admin can import one on the Storage screen."
+    });
+  return names;
+}
+
 function ignore_transient(error) {
   if (![0, 409, 429].includes(error.status)) throw error;
 }

@@ -9,6 +9,11 @@ const steps_shown = 20;
 export const named =
   (name, ...text) => [make("strong", {}, name), ": ", text.filter(Boolean).join("; ")];
 
+// Shows the lines of a unified diff.
+export const show_diff = (lines) => lines?.length > 0 &&
+  make("pre", {class: "diff"},
+       lines.map((line) => make("span", {class: {"+": "ok", "-": "bad"}[line[0]]}, line + "\n")));
+
 // Takes a PlanView, an ApplyAnswer, or any answer with a `message`.
 export function show_answer(
   {message, changes = [], actions = [], blocked = [], labs = [], summary, warnings: texts = []}) {
@@ -25,7 +30,7 @@ export function show_answer(
   return [
     message && message.split("\n").map((line) => make("p", {}, line)),
     changes.map(
-      ({name, change, details, effects, disks, undo, empty_after_failover = []}) =>
+      ({name, change, details, diff, effects, disks, undo, empty_after_failover = []}) =>
         [make("p", {}, make("strong", {}, name),
               change === "unchanged" ? " is unchanged" : " will be " + words(change)),
          bullets([
@@ -38,7 +43,8 @@ export function show_answer(
                                            : []),
            ...effects.map((effect) => make("strong", {}, effect)),
            ...(undo ? ["To undo it: " + undo] : [])
-         ])]),
+         ]),
+         show_diff(diff)]),
     warnings([...texts, ...labs.map(({problem}) => problem).filter(Boolean), ...abridge(stuck)]),
     summary && note(summary), bullets(abridge(steps))
   ];

@@ -2,7 +2,8 @@
 import {field_error, get, path, post, post_backup} from "../lib/api.js";
 import {date} from "../lib/format.js";
 import {bullets, checkbox, choice, href, input, note} from "../lib/widgets.js";
-import {find_resource, find_vm} from "../live/store.js";
+import {has_vm} from "../live/states.js";
+import {find_resource, find_vm, seen} from "../live/store.js";
 import {show_answer} from "./reports.js";
 
 // Returns the options of a dialog for a request that takes `dry_run` and needs the name.
@@ -10,6 +11,12 @@ const destructive = (name, send, body) => ({
   preview: (values) => send({...body, ...values, dry_run: true}),
   name: () => name,
   run: (values) => send({...body, ...values}),
+});
+// Replacing the disks of a running VM restarts it. `name` is that of a VM or of a resource.
+const replacing_disks = (name, send, body) => ({
+  ...destructive(name, send, body),
+  restarts: () =>
+    seen.vms.some(({vm, resource}) => [vm.name, resource.name].includes(name) && has_vm(vm)),
 });
 const to_snapshots = (resource, verb) => (body) =>
   post(path`v1/resources/${resource}/snapshots/${verb}`, body);
@@ -19,7 +26,7 @@ const copy_fields =
          input("first_address", "First of its new IP addresses", {placeholder: "automatic"})];
 
 export const storage_actions = {
-  show_storage: {label: "Backups", role: "reader", href: () => href("storage")},
+  show_backups: {label: "Backups", role: "reader", href: () => href("backups")},
 
   take_snapshot: {
     label: "Take snapshot",
@@ -37,8 +44,8 @@ export const storage_actions = {
     dialog: (resource, name, id, instance) => ({
       title: `Roll ${instance || resource} back to snapshot ${name}`,
       fields: checkbox("no_undo", "Take no snapshot of the present disks first"),
-      ...destructive(instance || resource, to_snapshots(resource, "rollback"),
-                     {name, id, instance}),
+      ...replacing_disks(instance || resource, to_snapshots(resource, "rollback"),
+                         {name, id, instance}),
     })
   },
 
@@ -95,8 +102,8 @@ export const storage_actions = {
     danger: true,
     dialog: (resource, id, repository, instance) => ({
       title: `Restore ${instance || resource} from backup ${id}`,
-      ...destructive(instance || resource, (body) => post_backup("restore", body),
-                     {resource, id, repository, instance}),
+      ...replacing_disks(instance || resource, (body) => post_backup("restore", body),
+                         {resource, id, repository, instance}),
     })
   },
 
@@ -189,7 +196,7 @@ export const storage_actions = {
     danger: true,
     dialog: (instance, id) => ({
       title: `Restore disk ${id} of ${instance}`,
-      ...destructive(instance, to_disks("restore"), {instance, id})
+      ...replacing_disks(instance, to_disks("restore"), {instance, id})
     })
   },
 

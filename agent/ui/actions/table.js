@@ -7,6 +7,7 @@ import {session} from "../login/session.js";
 import {attribute_actions} from "./attributes.js";
 import {bulk_actions} from "./bulk.js";
 import {load_dialog} from "./dialog.js";
+import {drill_actions} from "./drills.js";
 import {host_actions} from "./hosts.js";
 import {image_actions} from "./images.js";
 import {resource_actions} from "./resources.js";
@@ -22,6 +23,7 @@ const actions = {
   ...image_actions,
   ...host_actions,
   ...storage_actions,
+  ...drill_actions,
   ...settings_actions
 };
 const roles = ["reader", "operator", "admin"];

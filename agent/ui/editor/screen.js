@@ -1,8 +1,10 @@
 // The editor: from a manifest to its plan, and then to the apply.
 import {open_dialog} from "../actions/dialog.js";
+import {rehearsal_form} from "../actions/drills.js";
 import {is_uncertain, show_uncertain} from "../actions/form.js";
 import {show_answer} from "../actions/reports.js";
 import {apply_options, with_restarts} from "../actions/resources.js";
+import {deferral_field, offer_deferral, restarts_vms} from "../actions/restarts.js";
 import {get, path, post, request} from "../lib/api.js";
 import {fill, make} from "../lib/dom.js";
 import {
@@ -83,26 +85,30 @@ function mount_editor(element, name, draft, mount_code) {
   let round = 0;
   const area = make("div"),
         result = make("div", {id: "plan", class: "preview", "aria-live": "polite"});
-  const options = make("div", {class: "fields", oninput: forget_plan}, apply_options());
+  const options =
+    make("div", {class: "fields", oninput: forget_plan}, apply_options(), deferral_field());
   const apply = make("button", {id: "apply", class: "button primary"}, "Apply");
+  const rehearse = make("button", {id: "rehearse", class: "button"}, "Rehearse");
   const discard = () => {
     drafts.delete(name);
     load_editor(element, name);
   };
-  fill(element,
-       section("Manifest", make("button", {class: "button", onclick: discard}, "Discard changes"),
-               area, origins[draft.origin] && note(origins[draft.origin]),
-               file_fields(draft.files, (files) => edit({files})), options),
-       section("Plan",
-               [make("button", {id: "make-plan", class: "button", onclick: plan}, "Plan"), apply],
-               result));
+  fill(
+    element,
+    section("Manifest", make("button", {class: "button", onclick: discard}, "Discard changes"),
+            area, origins[draft.origin] && note(origins[draft.origin]),
+            file_fields(draft.files, (files) => edit({files})), options),
+    section(
+      "Plan",
+      [make("button", {id: "make-plan", class: "button", onclick: plan}, "Plan"), rehearse, apply],
+      result));
   const code =
     mount_code(area, draft.manifest, {on_change: (manifest) => edit({manifest}), on_submit: plan});
 
   // Only the text that was planned can be applied.
   function forget_plan() {
     ++round;
-    apply.disabled = true;
+    apply.disabled = rehearse.disabled = true;
     fill(result, note("Press Plan or Ctrl-Enter to see what this manifest would change."));
   }
 
@@ -133,11 +139,15 @@ function mount_editor(element, name, draft, mount_code) {
       return answer;
     };
     fill(result, report());
-    apply.disabled = false;
+    apply.disabled = rehearse.disabled = false;
+    const label = restarts_vms(view) ? "Apply and restart" : "Apply";
+    fill(apply, label);
+    offer_deferral(options, view);
+    rehearse.onclick = () => open_dialog(
+      rehearsal_form(change.name, body, with_restarts({new_disks: values_of(options).new_disks})));
     apply.onclick = () =>
       (conflict || (change.before && change.effects.length)
-         ? open_dialog(
-             {title, label: "Apply", danger: true, text: report(), name: () => change.name, run})
+         ? open_dialog({title, label, danger: true, text: report(), name: () => change.name, run})
          : run().then((answer) => follow_answer(title, answer), show_refusal));
   }
 
@@ -158,7 +168,8 @@ function load_editor(element, name) {
   return fill(element, note("Loading …"));
 }
 
-export const editor_screen =
-  (_, name) => [heading(name ? "Edit " + name : "New resource",
-                        "Nothing changes until you apply the plan."),
-                load_editor(make("div", {class: "columns editor"}), name)];
+export const editor_screen = (_, name) =>
+  [heading(
+     name ? "Edit " + name : "New resource",
+     "Nothing changes until you apply the plan. A planned change can first be rehearsed on a copy of the data."),
+   load_editor(make("div", {class: "columns editor"}), name)];

@@ -1,4 +1,4 @@
-// The bar at the bottom of every screen. It shows the work in progress, and the results of this
+// The bar below every screen. It shows the work in progress, and the results of this
 // user's actions.
 import {at, icon, make} from "../lib/dom.js";
 import {age, count} from "../lib/format.js";
@@ -7,23 +7,31 @@ import {dismiss, job_title, jobs, notices} from "../live/jobs.js";
 import {count_vms_on, has_vm, is_open} from "../live/states.js";
 import {seen} from "../live/store.js";
 
-const work_shown = 3;
+const is_up = (vm) => vm.state === "running";
 
-// An apply and a drain are no jobs of the API, so their progress comes from the status.
-function work_in_status({resources, hosts}) {
-  const converging =
-    resources.filter(({state}) => state === "converging").map(({name, ensure, instances}) => {
-      const done =
-        instances.filter((vm) => (ensure === "running" ? vm.state === "running" : !has_vm(vm)))
-          .length;
-      return {
-        url: href("resource", name),
-        title: `${{running: "Converge", stopped: "Stop", absent: "Delete"}[ensure]} ${name}`,
-        text: `${done} of ${count(instances.length, "VM")} ${
-          ensure === "running" ? "running" : "stopped"}`,
-        share: done / instances.length
-      };
-    });
+// Names what the reconciler does to a resource.
+function name_work({name, ensure, instances, failing_over}) {
+  if (ensure !== "running") return `${ensure === "absent" ? "Delete" : "Stop"} ${name}`;
+  return failing_over ? "Failover of " + name
+                      : `${instances.every(is_up) ? "Update" : "Start"} ${name}`;
+}
+
+// An apply, a failover and a drain are no jobs of the API, so their progress comes from the status.
+export function work_in_status() {
+  if (!seen.status || seen.status.local_view) return [];
+  const {resources, hosts} = seen.status;
+  const converging = resources.filter(({state}) => state === "converging").map((resource) => {
+    const {name, ensure, instances} = resource;
+    const done = instances.filter((vm) => (ensure === "running" ? is_up(vm) : !has_vm(vm))).length;
+    return {
+      url: href("resource", name),
+      title: name_work(resource),
+      is_failover: resource.failing_over,
+      text: `${done} of ${count(instances.length, "VM")} ${
+        ensure === "running" ? "running" : "stopped"}`,
+      share: done / instances.length
+    };
+  });
   const draining = hosts.filter((host) => host.drain === "all" && count_vms_on(host.name))
                      .map(({name}) => ({
                             url: href("host", name),
@@ -45,18 +53,22 @@ function items() {
                                                         ].filter(Boolean)
                                                                 .join(", ")
                                                       }));
-  if (seen.status && !seen.status.local_view) work.push(...work_in_status(seen.status));
-  if (work.length > work_shown + 1)
-    work.splice(work_shown, Infinity,
-                {url: href("jobs"), title: `and ${work.length - work_shown} more`});
-  return [...notices, ...work.map((item) => ({...item, key: item.id || item.title, tone: "busy"}))];
+  work.push(...work_in_status());
+  work.sort((a, b) => Boolean(b.is_failover) - Boolean(a.is_failover));
+  // All work shares one line, and the newest notice is the next, so that the bar can stay low.
+  return [
+    ...work.slice(0, 1).map((item) =>
+                              ({...item, key: "work", tone: "busy", more: work.length - 1})),
+    ...[...notices].reverse()
+  ];
 }
 
-const draw_item = ({key, tone, id, url, title, text, share}) => make(
+const draw_item = ({key, tone, id, url, title, text, share, more}) => make(
   "li", {class: tone, role: tone !== "busy" && "alert"}, icon(tone),
   make("p", {},
        id || url ? make("a", {href: id ? href("job", id) : url}, title) : make("strong", {}, title),
-       text && " · " + text),
+       text && " · " + text,
+       more > 0 && [" · ", make("a", {href: href("jobs")}, `and ${more} more`)]),
   tone === "busy" ? Number.isFinite(share) && make("progress", {value: share, "aria-label": title})
                   : make("button", {class: "quiet", onclick: () => dismiss(key)}, "Dismiss"));
 

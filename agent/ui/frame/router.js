@@ -1,4 +1,4 @@
-// Shows the screen that the URL's fragment names: #/KIND or #/KIND/NAME.
+// Shows the screen that the URL's fragment names: #/KIND, #/KIND/NAME or #/KIND/NAME/TAB.
 import {has_role} from "../actions/table.js";
 import {new_vm_screen} from "../editor/new_vm.js";
 import {editor_screen} from "../editor/screen.js";
@@ -8,39 +8,41 @@ import {announce, find_host, find_resource, find_vm, is_expected, seen} from "..
 import {View} from "../live/view.js";
 import {missing} from "../parts/objects.js";
 import {backup_files_screen} from "../screens/backup_files.js";
-import {host_screen} from "../screens/host.js";
+import {backups_screen} from "../screens/backups.js";
+import {host_screen, hosts_screen} from "../screens/host.js";
 import {job_screen, jobs_screen} from "../screens/jobs.js";
 import {overview_screen} from "../screens/overview.js";
 import {resource_screen} from "../screens/resource.js";
 import {settings_screen} from "../screens/settings.js";
 import {storage_screen} from "../screens/storage.js";
-import {logs_screen, vm_screen, vms_screen} from "../screens/vm.js";
+import {vm_screen, vms_screen} from "../screens/vm.js";
 import {headline} from "./header.js";
 
-// `show(view, name)` returns the elements of a screen. With `find`, the screen is open only while
-// its object exists.
+// `show(view, name, tab)` returns the elements of a screen. With `find`, the screen is open only
+// while its object exists. `under` is the screen that the menu marks for it.
 const screens = new Map([
   ["", {show: overview_screen, menu: "Overview"}],
   ["vms", {show: vms_screen, menu: "VMs"}],
+  ["hosts", {show: hosts_screen, menu: "Hosts"}],
+  ["backups", {show: backups_screen, menu: "Backups"}],
   ["storage", {show: storage_screen, menu: "Storage"}],
   ["jobs", {show: jobs_screen, menu: "Jobs"}],
   ["editor", {show: editor_screen, menu: "Editor", role: "operator"}],
   ["settings", {show: settings_screen, menu: "Settings", role: "operator"}],
-  ["new-vm", {show: new_vm_screen, role: "operator"}],
+  ["new-vm", {show: new_vm_screen, role: "operator", under: "vms"}],
   ["resource", {show: resource_screen, find: find_resource, noun: "resource"}],
-  ["vm", {show: vm_screen, find: find_vm, noun: "VM"}],
-  ["logs", {show: logs_screen, find: find_vm, noun: "VM", role: "operator"}],
-  ["host", {show: host_screen, find: find_host, noun: "host"}],
-  ["job", {show: job_screen}],
-  ["files", {show: backup_files_screen, role: "operator"}],
+  ["vm", {show: vm_screen, find: find_vm, noun: "VM", under: "vms"}],
+  ["host", {show: host_screen, find: find_host, noun: "host", under: "hosts"}],
+  ["job", {show: job_screen, under: "jobs"}],
+  ["files", {show: backup_files_screen, role: "operator", under: "backups"}],
 ]);
 
 function read_fragment() {
   try {
-    const [, kind = "", name = ""] = location.hash.split("/").map(decodeURIComponent);
-    return [screens.has(kind) ? kind : "", name];
+    const [, kind = "", name = "", tab = ""] = location.hash.split("/").map(decodeURIComponent);
+    return [screens.has(kind) ? kind : "", name, tab];
   } catch {
-    return ["", ""];
+    return ["", "", ""];
   }
 }
 
@@ -60,22 +62,25 @@ export function mount_router(frame) {
   let view = null, shown = null, fragment = location.hash;
   frame.on_close(() => view.close());
   frame.on_change(() => {
-    const [kind, name] = read_fragment(), obstacle = find_obstacle(screens.get(kind), name);
-    const wanted = JSON.stringify([kind, name, obstacle?.textContent]);
+    const [kind, name, tab] = read_fragment(), obstacle = find_obstacle(screens.get(kind), name);
+    const wanted = JSON.stringify([kind, name, tab, obstacle?.textContent]);
     if (wanted === shown) return;
     shown = wanted;
+    const is_tab_change = at("tabs")?.contains(document.activeElement),
+          {under = kind} = screens.get(kind);
     view?.close();
     view = new View();
-    fill(at("screen"), obstacle || screens.get(kind).show(view, name));
+    fill(at("screen"), obstacle || screens.get(kind).show(view, name, tab));
     fill(at("menu"),
          [...screens].map(
            ([key, {menu, role = "reader"}]) => menu && has_role(role) &&
-             make("a", {href: href(key), "aria-current": key === kind && "page"}, menu)));
+             make("a", {href: href(key), "aria-current": key === under && "page"}, menu)));
     if (fragment === location.hash) return;
     document.querySelector("dialog")?.close();
-    scrollTo(0, 0);
+    at("page").scrollTo(0, 0);
     // After the Back key, the focus returns to the tile that the user has opened.
-    ([...document.querySelectorAll("#hosts a")].find((tile) => tile.hash === fragment) ||
+    ((is_tab_change && document.querySelector("#tabs [aria-current]")) ||
+     [...document.querySelectorAll("#hosts a")].find((tile) => tile.hash === fragment) ||
      at("main"))
       .focus({preventScroll: true});
     fragment = location.hash;

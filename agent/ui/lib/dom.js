@@ -54,6 +54,7 @@ function patch(node, fresh) {
   }
   if (node.nodeValue !== fresh.nodeValue) node.nodeValue = fresh.nodeValue;
   if (!node.attributes) return node;
+  if (node.nodeName === "DETAILS") fresh.open = node.open;
   for (const name of node.getAttributeNames())
     if (!fresh.hasAttribute(name)) node.removeAttribute(name);
   for (const {name, value} of fresh.attributes) {

@@ -23,6 +23,22 @@ export const heading = (title, facts, ...more) =>
 export const dotted = (...parts) =>
   parts.filter(Boolean).flatMap((part, index) => (index ? [" · ", part] : [part]));
 
+// Returns the links to the tabs of an object's screen, and the content of the current tab, which is
+// the first by default. `contents` maps each title to a function that returns its elements.
+export function tabs(kind, name, wanted, contents) {
+  const titles = Object.keys(contents).filter((title) => contents[title]);
+  const current = titles.find((title) => title.toLowerCase() === wanted) ?? titles[0];
+  const url = (title) =>
+    (title === titles[0] ? href(kind, name) : href(kind, name, title.toLowerCase()));
+  return [
+    make(
+      "nav", {id: "tabs", "aria-label": "Tabs"},
+      titles.map((title) => make(
+                   "a", {href: url(title), "aria-current": title === current && "page"}, title))),
+    contents[current]()
+  ];
+}
+
 // Shows an ApiError.
 export const failure = ({message, body}) =>
   banner("bad", message, bullets(body?.errors), body?.hint && make("p", {}, body.hint));

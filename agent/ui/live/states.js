@@ -1,7 +1,9 @@
 // Maps each state to a tone (ok, busy, warn, bad, off or unseen) and a label.
 import {seen} from "./store.js";
 
-export const has_vm = (vm) => Boolean(vm.host) && vm.state !== "stopped" && vm.state !== "absent";
+const without_vm = ["pending", "absent"];
+export const has_vm = (vm) =>
+  Boolean(vm.host) && !without_vm.includes(vm.state) && vm.state !== "stopped";
 export const count_vms_on = (host) =>
   seen.vms.filter(({vm}) => vm.host === host && has_vm(vm)).length;
 const hands_over_replica = (host) =>
@@ -18,6 +20,7 @@ const transitional = ["starting", "booting", "configuring", "draining", "stoppin
 export function classify_vm(vm, resource) {
   const local = seen.status.local_view, disk = vm.replication;
   if (vm.state === "failed") return ["bad", "failed"];
+  if (vm.state === "rescue") return ["warn", "in rescue"];
   if (vm.health === "failing") return ["bad", "unhealthy"];
   if (vm.health === "flapping") return ["bad", "flapping"];
   if (vm.reason_code === "health_check_unknown") return ["warn", "health unknown"];
@@ -28,10 +31,11 @@ export function classify_vm(vm, resource) {
   if (transitional.includes(vm.state)) return ["busy", vm.state];
   if (vm.state === "paused") return ["warn", "paused"];
   if (vm.state === "stopped") return ["off", "stopped"];
-  if (vm.state !== "absent" || (local && !vm.host))
+  if (!without_vm.includes(vm.state) || (local && !vm.host))
     return local ? ["unseen", "unknown"] : ["warn", vm.state];
   if (resource.ensure !== "running") return ["off", "stopped"];
-  return resource.state === "converging" ? ["busy", "waiting"] : ["warn", "not running"];
+  if (resource.state !== "converging") return ["warn", "not running"];
+  return ["busy", resource.failing_over ? "failing over" : "waiting"];
 }
 
 // Describes a replicated disk in a few words, or with its hosts and its reason.

@@ -4,6 +4,7 @@ import {mount_header} from "../frame/header.js";
 import {mount_job_bar} from "../frame/job_bar.js";
 import {mount_router} from "../frame/router.js";
 import {at, fill, make} from "../lib/dom.js";
+import {close_menus_on_use} from "../lib/menu.js";
 import {apply_theme} from "../lib/theme.js";
 import {heading} from "../lib/widgets.js";
 import {follow_jobs} from "../live/jobs.js";
@@ -45,6 +46,8 @@ async function leave() {
 }
 
 apply_theme(at("theme"));
+close_menus_on_use();
+at("page").focus();  // The keys scroll only an element that has the focus.
 at("skip").onclick = () => at("main").focus();
 setInterval(announce, 1000);
 await start_session();

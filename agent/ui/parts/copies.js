@@ -47,7 +47,7 @@ export function backup_section(view, resource, instance) {
   const load = async () => (
     (await get("v1/backups/repositories")).repositories.length ? post_backup("list", {resource}) : {
       backups: [],
-      message: "No backups. An admin must first add a repository on the Storage screen."
+      message: "No backups. An admin must first add a repository on the Backups screen."
     });
   // A listing reads the repositories, which is slow, so it is repeated only when they may have
   // changed.

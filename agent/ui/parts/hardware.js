@@ -1,5 +1,5 @@
 // The memory, CPUs, disks, interfaces and CDs of a VM, each with its actions.
-import {describe_interface, load_hardware, sharing_note} from "../actions/attributes.js";
+import {describe_interface, io_limits, load_hardware, sharing_note} from "../actions/attributes.js";
 import {action} from "../actions/table.js";
 import {make} from "../lib/dom.js";
 import {count, size} from "../lib/format.js";
@@ -33,14 +33,23 @@ function list_devices(vm, settings) {
                                    action("edit_interface", vm, index),
                                    interfaces > 1 && action("remove_interface", vm, index)
                                  ]]),
+    values.link !== "down" && ["Network link", "connected", action("disconnect_network", vm)],
     ...cdroms.map(
       (name, index) => [`CD ${index + 1}`, name,
                         [action("change_cd", vm, index), action("remove_cd", vm, index)]]),
     [
+      "I/O limits",
+      dotted(...Object.entries(io_limits).map(
+               ([key, label]) => (values[key] ?? "none") !== "none" && `${label}: ${values[key]}`))
+          .join("") ||
+        "none",
+      action("limit_io", vm)
+    ],
+    [
       "Firmware",
       dotted(firmware_names[values.firmware ?? "bios"], values.tpm === "true" && "TPM 2.0")
     ]
-  ];
+  ].filter(Boolean);
 }
 
 export function hardware_section(view, vm) {

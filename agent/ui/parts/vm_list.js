@@ -24,6 +24,10 @@ const describe_backup = (age_s) => (seen.status.local_view     ? ""
                                       : Number.isFinite(age_s) ? `${duration(age_s)} ago`
                                                                : "no backup");
 
+// What a VM occupies on its host includes the guest's cache and QEMU, so it is not called "used".
+const describe_memory = ({guest_memory_bytes: used, memory_bytes: occupied}) =>
+  (used > 0 ? `${size(used)} used` : occupied > 0 && `${size(occupied)} on the host`);
+
 function make_row({vm, resource}, usage) {
   const {
     name,
@@ -68,8 +72,8 @@ const cells = {
   Host: (row) => link("host", row.host),
   CPUs: ({cpus, usage}) => cpus > 0 &&
     figure(cpus, Number.isFinite(usage?.cpu_percent) && `${Math.round(usage.cpu_percent)} % load`),
-  Memory: ({memory_bytes, usage}) => memory_bytes > 0 &&
-    figure(size(memory_bytes), usage?.memory_bytes > 0 && `${size(usage.memory_bytes)} used`),
+  Memory: ({memory_bytes, usage}) =>
+    memory_bytes > 0 && figure(size(memory_bytes), usage && describe_memory(usage)),
   Disks: (row) => [row.disk_bytes > 0 && figure(size(row.disk_bytes)),
                    row.empty_after_failover && make("small", {}, "a failover would empty it")],
   Backup: (row) =>

@@ -1,6 +1,6 @@
 // The files in a backup: #/files/BACKUP/INSTANCE/VOLUME/PARTITION/PATH/FILTER. The router reads
 // only the backup, so the screen and its job stay while the user moves around.
-import {fill, make} from "../lib/dom.js";
+import {at, fill, make} from "../lib/dom.js";
 import {date, size} from "../lib/format.js";
 import {
   banner,
@@ -75,7 +75,7 @@ async function download(request, {name, bytes}) {
         row = {key, stop, name: plain(name), bytes, text: "starting", done: 0};
   downloads.set(key, row);
   announce();
-  scrollTo(0, 0);
+  at("page").scrollTo(0, 0);
   let target;
   try {
     if (bytes > buffered_bytes_max && !window.showSaveFilePicker)

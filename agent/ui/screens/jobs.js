@@ -1,5 +1,7 @@
 // The list of jobs, and the screen of one job.
+import {draw_drill_times} from "../actions/drills.js";
 import {action, has_role} from "../actions/table.js";
+import {work_in_status} from "../frame/job_bar.js";
 import {get, path} from "../lib/api.js";
 import {make, state} from "../lib/dom.js";
 import {date} from "../lib/format.js";
@@ -34,10 +36,20 @@ export const job_table = (rows) => table([...rows].reverse(), "No jobs yet.", {
   "": cancel,
 });
 
+const draw_work = (rows) =>
+  rows.length > 0 && section("In progress", null, table(rows, "", {
+                               Work: ({url, title}) => make("a", {href: url}, title),
+                               Progress: ({text}) => text,
+                             }));
+
 export const jobs_screen =
   (view) => [heading("Jobs", "A job continues if you close this page, or if the leader changes."),
-             columns(section("Current and recent", null, view.polled(jobs, job_table)),
-                     event_column(view))];
+             columns(
+               [
+                 view.live(work_in_status, draw_work),
+                 section("Current and recent", null, view.polled(jobs, job_table))
+               ],
+               event_column(view))];
 
 export function job_screen(view, id) {
   const row = () => jobs.value?.find((job) => job.id === id);
@@ -62,6 +74,8 @@ export function job_screen(view, id) {
     columns(
       [
         section("Details", null, view.live(row, draw_facts)),
+        view.live(() => row()?.drill,
+                  (times) => times && section("Recovery time", null, draw_drill_times(times))),
         has_role("operator") &&
           section("Output", null,
                   view.polled(view.poll(() => get(path`v1/jobs/${id}`), 4000, row),

@@ -1,9 +1,20 @@
 // The screen of one resource.
+import {show_diff} from "../actions/reports.js";
 import {action} from "../actions/table.js";
 import {get, path} from "../lib/api.js";
 import {make, state} from "../lib/dom.js";
 import {date} from "../lib/format.js";
-import {columns, dotted, fact_list, heading, section, table, toolbar} from "../lib/widgets.js";
+import {menu} from "../lib/menu.js";
+import {
+  columns,
+  dotted,
+  fact_list,
+  heading,
+  section,
+  table,
+  tabs,
+  toolbar
+} from "../lib/widgets.js";
 import {classify_resource} from "../live/states.js";
 import {find_resource} from "../live/store.js";
 import {backup_section, snapshot_section} from "../parts/copies.js";
@@ -25,38 +36,46 @@ function draw_heading(resource) {
     ensure !== "absent" &&
       toolbar((ensure === "stopped" || instances.some((vm) => vm.state === "stopped")) &&
                 action("start", name),
-              ensure === "running" && [action("stop", name), action("retry", name)],
+              ensure === "running" && action("stop", name),
               scale.length > 0 && action("scale", name), action("edit", name),
-              action("clone", name), action("delete", name)));
+              ensure === "running" && action("drill", name),
+              menu("More", ensure === "running" && action("retry", name), action("rehearse", name),
+                   action("clone", name), action("delete", name))));
 }
 
 const draw_history = (name, {revisions}) => table(revisions, "No revisions.", {
   Revision: (row) => row.revision,
   Change:
     (row) => [row.change,
-              row.change !== "created" && row.details.map((detail) => make("small", {}, detail))],
+              row.change !== "created" && row.details.map((detail) => make("small", {}, detail)),
+              row.change !== "created" && show_diff(row.diff)],
   Made: (row) => [date(row.time), make("small", {}, row.user)],
   "": (row) => row !== revisions[0] && toolbar(action("roll_back", name, row.revision)),
 });
 
-export function resource_screen(view, name) {
+function summary_tab(view, name, is_own) {
+  const description = poll_description(view, "resource", name),
+        plots_of = follow_scaling(view, () => [find_resource(name)]);
+  return columns(
+    [
+      vm_section(view, ({resource}) => resource.name === name),
+      view.live(() => plots_of(find_resource(name)), (plots) => plots.map(draw_scaling)),
+      section("Details", null, view.polled(description, (found) => fact_list(fact_rows(found)))),
+    ],
+    event_column(view, ({subject}) => is_own(subject), () => description.value?.events || []));
+}
+
+export function resource_screen(view, name, tab) {
   const resource = () => find_resource(name);
   const is_own = (other) => other === name || resource().instances.some((vm) => vm.name === other);
-  const description = poll_description(view, "resource", name),
-        plots_of = follow_scaling(view, () => [resource()]);
   return [
-    view.live(resource, draw_heading), problem_list(view, is_own),
-    columns(
-      [
-        vm_section(view, (one) => one.resource.name === name),
-        view.live(() => plots_of(resource()), (plots) => plots.map(draw_scaling)),
-        snapshot_section(view, name),
-        backup_section(view, name),
-        section("History", null,
-                view.polled(view.poll(() => get(path`v1/resources/${name}/history`)),
-                            (history) => draw_history(name, history))),
-        section("Details", null, view.polled(description, (found) => fact_list(fact_rows(found)))),
-      ],
-      event_column(view, ({subject}) => is_own(subject), () => description.value?.events || []))
+    view.live(resource, draw_heading), problem_list(view, is_own), tabs("resource", name, tab, {
+      Summary: () => summary_tab(view, name, is_own),
+      Snapshots: () => snapshot_section(view, name),
+      Backups: () => backup_section(view, name),
+      History: () => section("History", null,
+                             view.polled(view.poll(() => get(path`v1/resources/${name}/history`)),
+                                         (history) => draw_history(name, history))),
+    })
   ];
 }

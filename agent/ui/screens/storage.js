@@ -1,23 +1,12 @@
-// Backups, snapshots, retained disks, images and free space.
+// Snapshots, retained disks, images and free space.
 import {action} from "../actions/table.js";
 import {get} from "../lib/api.js";
 import {make} from "../lib/dom.js";
 import {date, size} from "../lib/format.js";
 import {dotted, heading, link, note, section, table, toolbar, warnings} from "../lib/widgets.js";
-import {jobs} from "../live/jobs.js";
 import {seen} from "../live/store.js";
-import {backup_section, snapshot_section} from "../parts/copies.js";
+import {snapshot_section} from "../parts/copies.js";
 import {disk_meter} from "../parts/objects.js";
-import {job_table} from "./jobs.js";
-
-const jobs_shown = 5;
-
-const draw_repositories = ({repositories}) => table(repositories, "No repositories.", {
-  Name: (row) => row.name,
-  Location: (row) => row.url,
-  "Used by": (row) => dotted(...row.resources.map((name) => link("resource", name))),
-  "": (row) => toolbar(action("unlock_repository", row.name)),
-});
 
 const draw_disks =
   (answer) => [table(answer.disks, "No retained disks.", {
@@ -63,12 +52,6 @@ export function storage_screen(view) {
                 .map((host) => ({key: host.name, host})),
         ({host}) => make("article", {class: "host"}, make("h3", {}, link("host", host.name)),
                          disk_meter(host) || note(`Unknown: the host is ${host.state}.`)))),
-    backup_section(view),
-    section("Backup jobs", null,
-            view.polled(
-              jobs, (rows) => job_table(rows.filter((job) => job.repository).slice(-jobs_shown)))),
-    section("Repositories", action("add_repository"),
-            polled("v1/backups/repositories", draw_repositories)),
     snapshot_section(view), section("Deleted resources", null, polled("v1/disks", draw_deletions)),
     section("Retained disks", null, polled("v1/disks", draw_disks)),
     section("Images", action("import_image"), polled("v1/images", draw_images))

@@ -25,21 +25,27 @@ const rate = (value) => bytes(value) + "/s";
 const clock = (time) => new Date(time).toLocaleTimeString([], {hourCycle: "h23"});
 
 // An axis reaches at least to `least`, so that the noise of an idle VM does not look like load.
-const charts = [
-  {title: "CPU", format: percent, least: 10, lines: {cpu_percent: "used"}},
-  {title: "Memory", format: bytes, least: 2 ** 26, lines: {memory_bytes: "used"}},
-  {
-    title: "Disk",
-    format: rate,
-    least: 2 ** 16,
-    lines: {disk_read_bytes_per_s: "read", disk_write_bytes_per_s: "write"}
-  },
-  {
-    title: "Network",
-    format: rate,
-    least: 2 ** 13,
-    lines: {network_in_bytes_per_s: "in", network_out_bytes_per_s: "out"}
-  },
+const charts_of =
+  (kind) => [{title: "CPU", format: percent, least: 10, lines: {cpu_percent: "used"}},
+             {
+               title: "Memory",
+               format: bytes,
+               least: 2 ** 26,
+               lines: kind === "vm" ? {guest_memory_bytes: "used", memory_bytes: "on the host"}
+                                    : {memory_bytes: "used"}
+             },
+             {
+               title: "Disk",
+               format: rate,
+               least: 2 ** 16,
+               lines: {disk_read_bytes_per_s: "read", disk_write_bytes_per_s: "write"}
+             },
+             {
+               title: "Network",
+               format: rate,
+               least: 2 ** 13,
+               lines: {network_in_bytes_per_s: "in", network_out_bytes_per_s: "out"}
+             },
 ];
 
 // Returns a row for every step. Null breaks the line, so a time without samples is a gap.
@@ -75,7 +81,7 @@ function make_chart({title, format, least, lines}) {
   }
   function deselect() {
     graph?.clearSelection();
-    show(rows.findLastIndex((row) => row[1] !== null));
+    show(rows.findLastIndex((row) => row.slice(1).some(Number.isFinite)));
   }
   function step(event) {
     const index = shown + {ArrowLeft: -1, ArrowRight: 1}[event.key];
@@ -145,7 +151,7 @@ function note_on(history) {
 // function that removes them.
 export function mount_usage(element, kind, name) {
   const path = `v1/usage/${kind === "vm" ? "instances" : "hosts"}/${encodeURIComponent(name)}`;
-  const graphs = charts.map(make_chart), note = make("p", {role: "status"}, "Loading…");
+  const graphs = charts_of(kind).map(make_chart), note = make("p", {role: "status"}, "Loading…");
   const buttons =
     ranges.map(([seconds, label]) => make(
                  "button", {type: "button", class: "quiet", onclick: () => load(seconds)}, label));
