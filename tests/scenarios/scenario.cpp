@@ -706,6 +706,17 @@ std::string Scenario::agentctl(const test::Command& command) {
     expect_starts(before);
     return text;
   }
+  if (subcommand == "set") {
+    const auto before = declared_specs();
+    api::SettingsRequest body;
+    body.mutable_values()->insert(command.options.begin(), command.options.end());
+    const bool defers = command.words.back() == "--defer-restart";
+    const std::string target = name() + "/settings" + (defers ? "?defer_restart=true" : "");
+    std::string text =
+        await_response(cluster_->request(at, "POST", target, api::to_json(body)), subcommand);
+    if (!defers) expect_starts(before);
+    return text;
+  }
   const bool is_power = subcommand == "stop" || subcommand == "start";
   if (subcommand == "restart" || subcommand == "reset" || subcommand == "migrate" ||
       (is_power && declared_specs().contains({command.words.at(1)}))) {

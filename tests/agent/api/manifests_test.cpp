@@ -505,6 +505,24 @@ TEST_F(ManifestTest, ADiffHasNoPasswords) {
     expect_part(body, kept);
 }
 
+TEST_F(SettingsTest, ADeferralLastsUntilAChangeNeedsARestartOfItsOwn) {
+  put(one_vm_);
+  const auto change = [&](const Values& values, const std::string& query = "") {
+    const auto row = read<api::ApplyAnswer>(send_values(values, path_ + query)).changes(0);
+    EXPECT_EQ(row.disruptive(), !row.restarts().empty());
+    return std::pair(row.restarts_size(), row.deferred_size());
+  };
+  EXPECT_EQ(change({{"disk_iops", "100"}, {"link", "down"}}), std::pair(0, 0));
+  EXPECT_EQ(change({{"vm_ncpu", "2"}}, "?defer_restart=true"), std::pair(0, 1));
+  EXPECT_EQ(set({{"vm_ncpu", "2"}}), "unchanged");
+  change({{"disk_iops", "200"}});
+  change({{"priority", "5"}});
+  EXPECT_TRUE(stored().defers_restart({"shop-vm-1"}));
+  EXPECT_EQ(stored().update, Update::rolling);
+  EXPECT_EQ(change({{"vm_ncpu", "3"}}), std::pair(1, 0));
+  EXPECT_FALSE(stored().defers_restart({"shop-vm-1"}));
+}
+
 TEST_F(SettingsTest, AConflictNamesNoInternalField) {
   put(one_vm_);
   expect_part(send_values({{"vm_ncpu", "2"}}, path_ + "?planned=7").body,

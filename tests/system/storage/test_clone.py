@@ -68,7 +68,7 @@ def test_a_guest_with_its_own_address_has_no_link_until_it_is_connected(cluster)
     backups.backup(cluster, "restore", "old", "--as", "twin", "--yes")
     twin = Store(cluster, "twin")
     assert twin.row()["reason_code"] == "link_down"
-    ping = ("ip link set eth0 up; ip addr add 10.77.8.4/16 dev eth0; "
+    ping = ("ip link set eth0 up; ip addr add 10.77.8.4/16 dev eth0 2>/dev/null; "
             "ping -c 1 -w 3 10.77.8.1 >/dev/null 2>&1; echo $?")
     assert twin.shell(ping) == "1"
     agentctl(cluster, "set", "twin", "link=up", "--yes")
