@@ -55,6 +55,45 @@ TEST_F(HangDetectorTest, AGuestHangsWhenNeitherItsAgentNorItsAddressAnswers) {
   EXPECT_TRUE(hangs());
 }
 
+TEST_F(HangDetectorTest, AFrozenGuestHangsUntilItWrites) {
+  boot_and_serve();
+  signs_.agent_answers = false;
+  uses_disk_ = true;  // It still reads.
+  signs_.writes_when_left_frozen = activity_->disk_writes = 7;
+  run(30s);
+  EXPECT_EQ(phase(), Phase::frozen);
+  EXPECT_FALSE(hangs());
+  run(2s);
+  EXPECT_TRUE(hangs());
+  activity_->disk_writes = 8;
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none) << "a single write counts for good";
+  uses_disk_ = address_answers_ = false;
+  run(1min);
+  EXPECT_TRUE(hangs()) << "it can still hang like any other guest";
+}
+
+TEST_F(HangDetectorTest, AFrozenGuestIsNotHungWhileItCouldNotWriteAnyway) {
+  boot_and_serve();
+  signs_.writes_when_left_frozen = activity_->disk_writes = 7;
+  run(20s);
+  signs_.is_excused = true;
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none);
+  signs_.is_excused = false;
+  run(20s);
+  EXPECT_FALSE(hangs());
+  const auto readable = std::exchange(activity_, GuestActivity{.waits_for_storage = true});
+  run(1h);
+  EXPECT_EQ(phase(), Phase::none);
+  activity_ = readable;
+  run(1min);
+  EXPECT_TRUE(hangs());
+  signs_.writes_when_left_frozen.reset();
+  run(2s);
+  EXPECT_EQ(phase(), Phase::none) << "it has thawed";
+}
+
 TEST_F(HangDetectorTest, AGuestThatSendsPacketsIsAlive) {
   boot_and_serve();
   fall_silent();

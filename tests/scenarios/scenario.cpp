@@ -261,6 +261,13 @@ std::string Scenario::do_command(const test::Command& command) {
     }
     return take_log();
   }
+  if (command.keyword == "leave-frozen") {
+    for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+      cluster_->provider(HostId{id})
+          .leave_frozen({command.words.at(0)}, command.option("writes", "no") == "yes");
+    }
+    return take_log();
+  }
   if (command.keyword == "ignore-power-button") {
     for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
       cluster_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
@@ -790,6 +797,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     const std::string& what = command.words.at(1);
     const std::size_t slash = what.find('/');
     api::RetryRequest reset;
+    reset.set_freeze(command.option("freeze", "no") == "yes");
     if (slash != what.npos) reset.set_instance(what.substr(slash + 1));
     const std::string target = "/v1/resources/" + what.substr(0, slash) + "/retry";
     return await_response(cluster_->request(at, "POST", target, api::to_json(reset)), subcommand);

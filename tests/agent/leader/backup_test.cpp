@@ -186,6 +186,18 @@ TEST_F(BackupJobs, LeaderChangesNeitherSkipNorDoubleARun) {
   EXPECT_TRUE(hooks_.empty());
 }
 
+TEST_F(BackupJobs, EveryLeaderTellsTheHostOfAGuestThatStayedFrozen) {
+  run_for(1min);
+  EXPECT_FALSE(started_.at(0).part().stayed_frozen());
+  commit({{stayed_frozen_key({"shop-db-1"}), ""}});
+  change_leader();
+  started_.clear();
+  run_by_hand(jobs::BACKUP, "nas");
+  const auto task = std::ranges::find(started_, jobs::BACKUP, &jobs::Task::kind);
+  ASSERT_NE(task, started_.end());
+  EXPECT_TRUE(task->part().stayed_frozen());
+}
+
 TEST_F(BackupJobs, TheBackupOfOneInstanceIsNotTheLastBackupOfItsResource) {
   resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "a.qcow2", 2});
   add_vm("shop-db-2");

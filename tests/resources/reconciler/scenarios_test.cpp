@@ -590,6 +590,7 @@ class Scenario {
       } else if (name == "silence") {
         using Phase = Silence::Phase;
         const std::map<std::string, Phase> phases = {{"first-boot", Phase::first_boot},
+                                                     {"frozen", Phase::frozen},
                                                      {"reboot", Phase::reboot},
                                                      {"running", Phase::running},
                                                      {"shutdown", Phase::shutdown}};
@@ -627,6 +628,8 @@ class Scenario {
       } else if (name == "answers") {
         set_answers(copy, value == "yes");
         copy.since = cluster_.now;
+      } else if (name == "left-frozen") {
+        copy.left_frozen = value == "yes";
       } else if (name == "process-hangs") {
         copy.process_hangs = value == "yes";
       } else if (name == "disk-closed") {

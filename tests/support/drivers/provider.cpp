@@ -173,7 +173,8 @@ FakeProvider::Vm* FakeProvider::find(const InstanceName& name, const Incarnation
 bool FakeProvider::answers(const InstanceName& name, const Vm& vm) const {
   const auto faults = faults_.find(name);
   const bool silent = faults != faults_.end() && faults->second.silent;
-  return vm.connected && !vm.paused && !vm.stopped && !silent && !vm.guest.hangs;
+  return vm.connected && !vm.paused && !vm.stopped && !silent && !vm.guest.hangs &&
+         !vm.guest.is_left_frozen;
 }
 
 // A booted guest gets an address that follows from its MAC address, as most servers arrange it.
@@ -220,6 +221,7 @@ HostPoll FakeProvider::poll() {
     poll.vms.push_back({vm.metadata, run, vm.memory_kib, vm.vcpus, vm.process, vm.arrival,
                         vm.paused && (disk_fails || vm.write_failed)});
     poll.vms.back().interfaces = learn_leases(vm);
+    if (vm.guest.is_left_frozen) poll.vms.back().writes_when_left_frozen = 0;
     if (const auto* disk = find_value(disks_.overlays, name); disk && disk->is_moved_away)
       poll.vms.back().lost_files.disks["/disks/" + name.value + ".qcow2"];
     poll.memory_used_kib += vm.memory_kib;
@@ -480,7 +482,8 @@ std::optional<GuestActivity> FakeProvider::read_activity(const InstanceName& nam
   if (call.failed() || vm == nullptr) return std::nullopt;
   Faults& faults = faults_[name];
   if (faults.disk_busy) ++faults.disk_requests;
-  return GuestActivity{faults.disk_requests, faults.storage_stalled, vm->connected};
+  return GuestActivity{faults.disk_requests, faults.storage_stalled, vm->connected, 0,
+                       vm->guest.writes_since_freeze};
 }
 
 CheckLoss FakeProvider::trace(const CheckRequest& request) {
@@ -978,6 +981,14 @@ void FakeProvider::set_lacks_shell(const InstanceName& name, bool is) {
 void FakeProvider::set_frozen(const InstanceName& name, bool is) {
   const Call call(*this);
   faults_[name].frozen = is;
+}
+
+void FakeProvider::leave_frozen(const InstanceName& name, bool writes) {
+  const Call call(*this);
+  Vm* const vm = find_guest(name);
+  if (vm == nullptr) return;
+  vm->guest.is_left_frozen = true;
+  vm->guest.writes_since_freeze = writes ? 1 : 0;
 }
 
 void FakeProvider::set_check_reply(const InstanceName& name, CheckReply reply) {

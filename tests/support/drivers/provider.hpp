@@ -177,6 +177,8 @@ class FakeProvider : public ComputeDriver,
   void set_guest_silent(const InstanceName& name, bool is);  // Its guest agent hangs.
   void set_lacks_shell(const InstanceName& name, bool is);   // Its guest agent refuses commands.
   void set_frozen(const InstanceName& name, bool is);        // As for a backup.
+  // Until its next boot, its agent hangs in a freeze. With `writes`, a disk is still written to.
+  void leave_frozen(const InstanceName& name, bool writes);
   // Sets the reply to the checks from the host of a guest that has booted. They pass by default.
   void set_check_reply(const InstanceName& name, CheckReply reply);
   void set_check_loss(const InstanceName& name, CheckLoss loss);
@@ -243,6 +245,8 @@ class FakeProvider : public ComputeDriver,
     std::string network_digest;
     Time booted{};
     bool hangs = false;
+    bool is_left_frozen = false;
+    std::uint64_t writes_since_freeze = 0;
     std::map<RoleName, std::string> facts;    // Role -> "start ROLE DIGEST", and the like.
     std::map<RoleName, std::string> outputs;  // The output of each role's last start.
     // "DIGEST NAME ROLE ADDRESS INDEX", by role, member name and member role. Unlike a real guest,
