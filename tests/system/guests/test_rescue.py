@@ -38,7 +38,8 @@ def test_a_cd_repairs_a_guest_that_does_not_boot(cluster, kind, number):
     assert read_screen(cluster, home, vm.name)
     problem, = (row["text"] for row in cluster.status()["problems"] if vm.name in row["text"])
     assert f"{vm.name} is in rescue" in problem
-    vm.agentctl(*problem.split("run: agentctl ")[1].split(), "--force")
+    advice = problem.split("run: agentctl ")[1].split()
+    vm.agentctl(*(advice if kind == "bios" else ["reset", vm.name]))
     disks.wait_until_up(cluster, vm.address)
     assert disks.read(vm.address, disks.FILE) == "repaired"
     assert "has crashed" not in vm.agentctl("events")
