@@ -461,7 +461,7 @@ TEST_F(Ctl, StatusSaysWhatAFailoverWouldCostAndWhichHostAVmNeeds) {
                      instances { name: "cache" state: running empty_after_failover: true }
                      instances {
                        name: "db"
-                       state: absent
+                       state: pending
                        reason: "node2 is full"
                        reason_code: "insufficient_capacity"
                        bound_to: "node2"

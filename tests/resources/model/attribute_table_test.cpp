@@ -77,9 +77,8 @@ TEST(AttributeTable, KeepsTheFormatOfTheSpec) {
                            {"channel", "ssh"},
                            {"ssh_user", "admin"}}}));
   EXPECT_EQ(spec_difference(plain, full),
-            "memory 1 GiB -> 2 GiB, vcpus 1 -> 4, disk local -> shared, template built-in -> " +
-                hash +
-                ", network agent -> cloud-init, channel agent -> ssh, ssh_user none -> admin");
+            "memory 1 GiB -> 2 GiB, vcpus 1 -> 4, disk local -> shared, vm_domain changed, "
+            "network agent -> cloud-init, channel agent -> ssh, ssh_user none -> admin");
 }
 
 TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
