@@ -100,7 +100,12 @@ std::uint64_t space_for_replica(const Instance& instance, const DiskLayout& layo
 std::optional<bool> is_same_image(const HostView& a, const HostView& b, const std::string& image) {
   const auto *here = find_value(a.contents, image), *there = find_value(b.contents, image);
   if (!here || !there || here->files.empty() || there->files.empty()) return std::nullopt;
-  return digest_of(*here) == digest_of(*there);
+  // This equals a comparison of digest_of(), which is too slow for every host of a placement.
+  const auto is_same_file = [](const ImageFile& left, const ImageFile& right) {
+    return left.part == right.part && left.sha256 == right.sha256;
+  };
+  return here->cmdline == there->cmdline &&
+         std::ranges::equal(here->files, there->files, is_same_file);
 }
 
 FreeCapacity capacity_for_replica(const CapacityLedger& ledger, const FreeCapacity& capacity,
