@@ -15,6 +15,9 @@ namespace {
 constexpr int forecast_plans_max = 32;
 // Enough for the loss of each of 100 hosts that have 1,000 replicated VMs.
 constexpr std::size_t forecast_work_max = 1'000'000;
+// Hosts times instances. In a larger cluster, the placement of new replicas would take most of
+// the time.
+constexpr std::size_t detailed_forecast_size_max = 2'000;
 
 bool is_placement_failure(ReasonCode code) {
   return (code >= ReasonCode::no_eligible_host && code <= ReasonCode::unknown_pool_host) ||
@@ -108,6 +111,8 @@ const std::vector<LossEffect>& LossForecast::predict(const std::set<HostId>& los
     return replica.in_sync && !is_lost(replica) && host && host->state != HostState::lost;
   };
   PlanScope scope;
+  scope.places_all_replicas =
+      cluster_.hosts.size() * locations_.size() <= detailed_forecast_size_max;
   std::vector<Failover> failovers;
   std::set<const DesiredResource*> resources = influential_;
   for (const Location& location : locations_) {
@@ -130,7 +135,9 @@ const std::vector<LossEffect>& LossForecast::predict(const std::set<HostId>& los
                          "its replica is on " + host_name(lost_replica->host)});
     }
     // A new replica and a pending start compete with the failovers for capacity.
-    if (location.is_wanted && (loses_host || loses_replica || location.is_pending)) {
+    const bool needs_replica =
+        loses_replica && (scope.places_all_replicas || instance.standby || !location.has_vm);
+    if (location.is_wanted && (loses_host || needs_replica || location.is_pending)) {
       scope.instances.insert(instance.name);
       resources.insert(location.desired);
     } else {
@@ -154,6 +161,13 @@ void LossForecast::run_planner(const std::set<HostId>& lost, const PlanScope& sc
   assumed.finish_pending_work(scope.instances);
   std::vector<Failover*> down;
   for (Failover& failover : failovers) down.push_back(&failover);
+  // A plan during the failover delay would find that every instance waits.
+  const auto has_usual_delay = [](const Failover* failover) {
+    const Instance& instance = *failover->location->instance;
+    return !instance.standby && !instance.failover_delay;
+  };
+  if (down.size() == scope.instances.size() && std::ranges::all_of(down, has_usual_delay))
+    assumed.wait_until(cluster_.now + cluster_.failover_delay);
   Plan planned;
   for (int round = 0; round < forecast_plans_max; ++round) {
     cluster_.scope = &scope;

@@ -15,6 +15,7 @@
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
+#include "resources/scheduler/plan_scope.hpp"
 #include "resources/scheduler/platforms.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -792,6 +793,9 @@ void Redundancy::record_redundancy(const Subject& s) {
   const HostId primary = record.next_host == HostId{} ? record.host : record.next_host;
   if (!lacks_replica || !ctx_.index.host(primary)) return;
   if (ctx_.index.host(primary)->state == HostState::lost) return;
+  if (const PlanScope* scope = ctx_.cluster.scope;
+      scope && !scope->places_all_replicas && !s.instance.standby)
+    return;
   if (const HostView* host = choose_replica_host(s, primary).host) {
     ctx_.ledger().reserve_for_promotion(host->id, s.instance, ctx_.index.host(primary));
   }
