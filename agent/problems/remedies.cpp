@@ -65,7 +65,7 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::guest_frozen:
       return {{"reset_vm", {name}}};
     case ReasonCode::rescue:
-      return {{"console", {name}}, {"restart_vm", {name}}};
+      return {{"screen", {name}}, {"end_rescue", {name}}};
     case ReasonCode::network_fault:
       return {{"console", {name}}};
     case ReasonCode::resize_blocked:
