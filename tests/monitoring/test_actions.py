@@ -247,7 +247,7 @@ def test_a_form_says_that_it_restarts_and_can_defer_that(page, cluster):
     before = [row["incarnation"] for row in rows()]
     page.go("vm/farm-box-1/hardware")
     page.begin("resize_vm", vm_mem="80M")
-    page.shows(SUBMIT, "Apply and restart")
+    page.shows(SUBMIT, "Apply and restart 2 VMs")
     page.screenshot("restart-offer")
     page.click("[name=defer_restart]")
     page.wait_until(lambda: page.text(f"{SUBMIT}:enabled") == "Apply", "the button restarts nothing")
@@ -320,11 +320,11 @@ def test_a_deletion_shows_its_dry_run(page, cluster):
 def test_the_buttons_of_a_lost_host_follow_its_advice(page, cluster):
     page.go("")
     cluster.host(2).power_cut()
-    page.shows("#wrong", "node2 is lost", "agentctl host confirm-lost node2")
+    page.shows("#wrong", "node2 is lost", "has been down since", "agentctl host remove node2")
     page.shows("#facts", "no N+1 redundancy")
-    page.begin("confirm_lost")
-    page.confirm("node2")
-    page.shows("#wrong", "agentctl host remove node2")
+    assert not page.find("[data-action=confirm_lost]"), "nothing waits for a confirmation"
+    page.click("#wrong [href='#/host/node2']")
     page.begin("remove_host")
     page.confirm("node2")
+    page.go("")
     page.shows("#facts", "2 hosts")

@@ -170,7 +170,7 @@ def watch_a_power_cut_heal(page):
     with mail_subjects(page) as subjects:
         page.go("")
         victim.power_cut()
-        page.shows("#wrong", f"{victim.name} is lost", "Confirm lost")
+        page.shows("#wrong", f"{victim.name} is lost", "has been down since")
         for screen in (f"vm/{vm['name']}", "vms", "resource/myweb", f"host/{victim.name}",
                        "hosts", "backups", "storage", "jobs", "settings", ""):
             page.go(screen)

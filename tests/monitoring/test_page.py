@@ -155,7 +155,7 @@ def test_a_drill_shows_its_times(running):
     with page_of(running, running.leader(), "operator") as page:
         page.go("vm/farm-node-3")
         page.begin("drill")
-        page.shows("dialog .preview", f"farm-node-3: is killed on {before}")
+        page.shows("dialog .preview", f"farm-node-3: is killed on {before}", "loses its content")
         page.screenshot("drill")
         page.confirm("farm")
         page.shows("#job-bar", "Drill farm succeeded", seconds=180)

@@ -62,7 +62,7 @@ class Page:
             with contextlib.suppress(WebDriverException):
                 element = self.find(f"{selector}:not(:disabled)")[0]
                 self.script("arguments[0].scrollIntoView({block: 'center'})", element)
-                for menu in element.find_elements(By.XPATH, "ancestor::details[@class='menu' and not(@open)]"):
+                for menu in element.find_elements(By.XPATH, "parent::div/parent::details[@class='menu' and not(@open)]"):
                     menu.click()
                 element.click()
                 return True

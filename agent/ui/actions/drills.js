@@ -9,7 +9,7 @@ import {named} from "./reports.js";
 const show_drill = ({host, vms, losses, predicted}) =>
   [bullets(
      vms.map(({instance, to}) => named(instance, `is killed on ${host}, and starts on ${to}`))),
-   warnings(losses),
+   warnings(losses.map((disk) => `${disk} is replaced, and loses its content`)),
    note(
      "A replicated disk lacks a copy until its resync. A loss of its new host can then keep the VM down."),
    make("p", {}, "Predicted recovery time: " + predicted.text)];

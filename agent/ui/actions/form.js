@@ -15,7 +15,7 @@ import {
 import {follow_answer} from "../live/jobs.js";
 import {reload_data} from "../live/store.js";
 import {show_answer} from "./reports.js";
-import {offer_deferral, restarts_vms} from "./restarts.js";
+import {count_restarts, label_with_restarts, offer_deferral} from "./restarts.js";
 
 const typing_ms = 400;
 
@@ -68,7 +68,7 @@ function place_errors(inputs, error) {
 //   typed                    the user's values by name; the form starts with them and updates them
 //   preview(values)          the dry run, which is repeated after each change of a field
 //   show(previewed)          its elements
-//   restarts(previewed)      whether the change restarts VMs, which the button then says
+//   restarts(previewed)      how many VMs the change restarts, which the button then says
 //   name(previewed, values)  the name that the user must type, if any
 //   run(values, previewed, report)  the change; report(text) shows its progress
 //   done(answer)             the elements that replace the form afterward; without it, it closes
@@ -83,7 +83,7 @@ export function build_form({
   typed = {},
   preview,
   show = show_answer,
-  restarts = restarts_vms,
+  restarts = count_restarts,
   name,
   run,
   done,
@@ -116,7 +116,7 @@ export function build_form({
 
   function become_ready() {
     is_ready = true;
-    fill(submit, label, restarts(previewed) && " and restart");
+    fill(submit, label_with_restarts(label, restarts(previewed)));
     offer_deferral(inputs, previewed);
     if (wanted_name())
       fill(confirmation,

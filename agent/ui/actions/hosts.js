@@ -19,7 +19,7 @@ export const host_actions = {
       ],
       preview: (values) => post("v1/hosts/drain", {host, ...values, dry_run: true}),
       show: show_drain,
-      restarts: ({instances}) => instances.some(restarts_on_move),
+      restarts: ({instances}) => instances.filter(restarts_on_move).length,
       name: (view) => (view.unreported || view.snapshots_left_behind.length > 0 ||
                        view.instances.some((row) => row.loses_disk)) &&
         host,
@@ -131,7 +131,7 @@ export const host_actions = {
       title: "Rebalance the cluster",
       preview: () => post("v1/rebalance", {}),
       show: show_rebalance,
-      restarts: ({moves}) => moves.some(restarts_on_move),
+      restarts: ({moves}) => moves.filter(restarts_on_move).length,
       name: ({moves}) =>
         moves.find((row) => row.loses_disk || row.snapshots_left_behind.length)?.instance,
       run: (_, {moves}) =>

@@ -16,7 +16,8 @@ const destructive = (name, send, body) => ({
 const replacing_disks = (name, send, body) => ({
   ...destructive(name, send, body),
   restarts: () =>
-    seen.vms.some(({vm, resource}) => [vm.name, resource.name].includes(name) && has_vm(vm)),
+    seen.vms.filter(({vm, resource}) => [vm.name, resource.name].includes(name) && has_vm(vm))
+      .length,
 });
 const to_snapshots = (resource, verb) => (body) =>
   post(path`v1/resources/${resource}/snapshots/${verb}`, body);

@@ -4,7 +4,12 @@ import {rehearsal_form} from "../actions/drills.js";
 import {is_uncertain, show_uncertain} from "../actions/form.js";
 import {show_answer} from "../actions/reports.js";
 import {apply_options, with_restarts} from "../actions/resources.js";
-import {deferral_field, offer_deferral, restarts_vms} from "../actions/restarts.js";
+import {
+  count_restarts,
+  deferral_field,
+  label_with_restarts,
+  offer_deferral
+} from "../actions/restarts.js";
 import {get, path, post, request} from "../lib/api.js";
 import {fill, make} from "../lib/dom.js";
 import {
@@ -140,7 +145,7 @@ function mount_editor(element, name, draft, mount_code) {
     };
     fill(result, report());
     apply.disabled = rehearse.disabled = false;
-    const label = restarts_vms(view) ? "Apply and restart" : "Apply";
+    const label = label_with_restarts("Apply", count_restarts(view));
     fill(apply, label);
     offer_deferral(options, view);
     rehearse.onclick = () => open_dialog(

@@ -71,8 +71,9 @@ export function classify_host(host) {
 
 export const autoscaled = (resource) => (resource.scale || []).filter((scale) => scale.autoscale);
 
-export function classify_resource({ensure, state}) {
+export function classify_resource({ensure, state, failing_over}) {
   if (ensure === "absent") return ["busy", "being deleted"];
+  if (state === "converging" && failing_over) return ["busy", "failing over"];
   return [
     {running: "ok", stopped: "off", converging: "busy", failed: "bad"}[state] || "warn", state
   ];

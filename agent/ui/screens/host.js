@@ -48,7 +48,8 @@ function draw_heading({host, label, leads}) {
     toolbar(
       drain_action(host),
       action(reason_codes.includes("maintenance") ? "end_maintenance" : "begin_maintenance", name),
-      host.state === "online" && action("upgrade", name)));
+      host.state === "online" && action("upgrade", name),
+      host.state === "lost" && action("remove_host", name)));
 }
 
 const status_rows =
@@ -78,10 +79,11 @@ export function host_screen(view, name) {
   const description = poll_description(view, "host", name);
   return [
     view.live(() => select_host(find_host(name)), draw_heading),
-    problem_list(view, (other) => other === name), usage_section(view, "host", name),
+    problem_list(view, (other) => other === name),
     columns(
       [
         vm_section(view, ({vm}) => vm.host === name),
+        usage_section(view, "host", name),
         section("Details", null,
                 view.polled(
                   description,
