@@ -219,7 +219,8 @@ class Capturer::Capture final : public DiskCapture {
     start_watchdog();
     const bool needs_guest = may_freeze || !scripts.before.empty() || !scripts.after.empty();
     const bool answers = needs_guest && await_guest(domain, may_freeze);
-    if (marker_.thaw) hypervisor_.frozen_guests.note_freeze(name_);
+    // A guest whose agent dies during `pre_backup` must not be taken for a frozen one.
+    const bool can_freeze = std::exchange(marker_.thaw, false);
     if (!answers && !scripts.before.empty())
       refuse(name_.value + ": its guest does not respond, so `pre_backup` cannot run");
     if (answers) marker_.scripts = scripts.after;
@@ -230,6 +231,11 @@ class Capturer::Capture final : public DiskCapture {
     if (virDomainJobInfo other{}; virDomainGetJobInfo(domain.handle.get(), &other) != 0 ||
                                   other.type != VIR_DOMAIN_JOB_NONE) {
       refuse(name_.value + " is being migrated, or has another job of libvirt");
+    }
+    if (can_freeze) {
+      hypervisor_.frozen_guests.note_freeze(name_);
+      marker_.thaw = true;
+      marker_.write(owner_.marker_path(name_));
     }
     send_to_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
     const std::string why_not = stayed_frozen  ? "its guest has stayed frozen before"
@@ -433,6 +439,7 @@ void Capturer::undo(const InstanceName& name) {
 bool Capturer::thaw_or_record(const DomainFound& domain) {
   const InstanceName name{domain.name.domain};
   std::optional<std::chrono::steady_clock::time_point> until;
+  std::uint64_t first_writes = 0;  // Any later write shows that the guest is not frozen.
   while (!hypervisor_.frozen_guests.has_rebooted_since_freeze(name) &&
          !hypervisor_.frozen_guests.find(domain.name)) {
     if (run_state(domain.handle) != RunState::running) return false;
@@ -440,9 +447,12 @@ bool Capturer::thaw_or_record(const DomainFound& domain) {
         read_guest_activity(hypervisor_, name).value_or(GuestActivity{}).disk_writes;
     if (!writes) return false;
     // The reading has waited for the end of a pause by the guard.
-    if (!until) until = std::chrono::steady_clock::now() + busy_guest_limit;
+    if (!until) {
+      until = std::chrono::steady_clock::now() + busy_guest_limit;
+      first_writes = *writes;
+    }
     if (std::chrono::steady_clock::now() > *until) {
-      hypervisor_.frozen_guests.add(domain.name, *writes);
+      hypervisor_.frozen_guests.add(domain.name, first_writes);
       hypervisor_.events->emit(VmEvent::What::left_frozen_changed, name.value);
       break;
     }
