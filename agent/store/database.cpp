@@ -90,11 +90,25 @@ void make_private(const std::string& path) {
 }
 
 [[noreturn]] void refuse_corrupt(const std::string& path, const std::string& why) {
+  const std::string aside = path.substr(0, path.rfind('/') + 1) + "damaged-state.XXXXXX";
   throw StoreError(path + " cannot be used: " + why +
                    ". Do not restore an older copy, because the file records this host's votes. "
-                   "Keep the rest of the directory, which has the disks of the VMs. To get the "
-                   "state from the other voters, run: systemctl stop agentd && rm " +
-                   shell_quote(path) + "* && systemctl start agentd");
+                   "Keep the rest of the directory, which has the disks of the VMs. The only "
+                   "voter of a cluster needs the guide to disaster recovery. To get the state from "
+                   "the other voters, run: systemctl stop agentd && mv " +
+                   shell_quote(path) + "* $(mktemp -d " + shell_quote(aside) +
+                   ") && systemctl start agentd");
+}
+
+// The file may be intact if its disk is full, fails or is read-only.
+[[noreturn]] void refuse_unreadable(const std::string& path, const SQLite::Exception& error) {
+  for (const int code :
+       {SQLITE_FULL, SQLITE_IOERR, SQLITE_READONLY, SQLITE_CANTOPEN, SQLITE_BUSY, SQLITE_NOMEM}) {
+    if (error.getErrorCode() == code)
+      throw StoreError(path + " cannot be used: " + error.what() +
+                       ". Check its file system, and start the agent again");
+  }
+  refuse_corrupt(path, error.what());
 }
 
 // Creates the directory (0711), sets its existing files to 0600, and takes the lock that keeps out
@@ -183,7 +197,7 @@ Database::Database(const std::string& directory)
                        "; use the version of the agent that wrote it");
     }
   } catch (const SQLite::Exception& error) {
-    refuse_corrupt(path_, error.what());
+    refuse_unreadable(path_, error);
   }
 }
 
@@ -222,7 +236,7 @@ StoredState Database::read() {
           require(decode_record<Command>(commands.getColumn(0).getString(), error), error));
     }
   } catch (const SQLite::Exception& failure) {
-    refuse_corrupt(path_, failure.what());
+    refuse_unreadable(path_, failure);
   } catch (const StoreError& failure) {
     refuse_corrupt(path_, failure.what());
   }
