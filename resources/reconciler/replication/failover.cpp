@@ -8,6 +8,7 @@
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -154,12 +155,14 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   }
   const HostView* host = ctx.index.host(record.next_host);
   if (host->state == HostState::lost) {
-    return ctx.block_for_disk(s.name,
-                              "its replica was being promoted on " + host->name +
-                                  ", which is lost. Bring back that host or " +
-                                  ctx.index.host_name(record.host) +
-                                  ", or give up that copy: agentctl disk abandon " + s.name.value,
-                              true);
+    const bool is_data_safe = has_current_replica_in_reach(ctx, s);
+    return ctx.block_for_disk(
+        s.name,
+        "its replica was being promoted on " + host->name +
+            ", which is lost. Bring back that host or " + ctx.index.host_name(record.host) +
+            (is_data_safe ? ". It also starts as soon as its other replica is available"
+                          : ", or give up that copy: agentctl disk abandon " + s.name.value),
+        !is_data_safe);
   }
   const HostView* primary = ctx.index.host(record.host);
   std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);

@@ -30,17 +30,6 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
          s.name.value + " --force";
 }
 
-// True when a host that is not lost has reported a replica with every acknowledged write.
-bool has_current_replica_in_reach(const Context& ctx, const Subject& s) {
-  const DiskRecord& record = ctx.disk_record(s);
-  const auto is_in_reach = [&](const RecordedReplica& copy) {
-    const HostedReplica* hosted = copy.in_sync ? find_replica(ctx.index, s.name, copy) : nullptr;
-    return hosted != nullptr && hosted->host->state != HostState::lost;
-  };
-  return std::ranges::any_of(record.replication.replicas, is_in_reach) ||
-         find_replica_with_all_writes(ctx.cluster, ctx.index, record) != nullptr;
-}
-
 // Describes the ways to go on without the disk on that host. The one that loses least is first.
 std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId host) {
   const ReplicationRecord& record = ctx.disk_record(s).replication;
@@ -82,6 +71,16 @@ Decision add_unsaved_variables(Context& ctx, const Subject& s, HostId on, StartV
 }
 
 }  // namespace
+
+bool has_current_replica_in_reach(const Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.disk_record(s);
+  const auto is_in_reach = [&](const RecordedReplica& copy) {
+    const HostedReplica* hosted = copy.in_sync ? find_replica(ctx.index, s.name, copy) : nullptr;
+    return hosted != nullptr && hosted->host->state != HostState::lost;
+  };
+  return std::ranges::any_of(record.replication.replicas, is_in_reach) ||
+         find_replica_with_all_writes(ctx.cluster, ctx.index, record) != nullptr;
+}
 
 std::string storage_advice(const Instance& instance, const Reason& refusal) {
   if (refusal.code != ReasonCode::storage_mismatch) return {};

@@ -7,6 +7,10 @@
 
 namespace cierzo::reconciler {
 
+// True when a host that is not lost has reported a replica with every acknowledged write. No
+// message then advises giving up the data.
+[[nodiscard]] bool has_current_replica_in_reach(const Context& ctx, const Subject& s);
+
 // Keeps a stateful instance from starting without the disk that has its data.
 Decision await_disk(Context& ctx, const Subject& s);
 
