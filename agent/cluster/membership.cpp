@@ -364,10 +364,8 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
 MemberChange check_dropped_addresses(const election::Member& before, const election::Member& after,
                                      const HostUsage& usage) {
   std::vector<std::string> dropped;
-  // A DNS name is usually replaced by its own IP address.
-  for (const std::string& address : before.addresses()) {
-    if (!has_dns_name(address)) dropped.push_back(without_port(address));
-  }
+  // A DNS name counts too, because it may stand for another address than the new one.
+  for (const std::string& address : before.addresses()) dropped.push_back(without_port(address));
   for (const std::string& address : after.addresses()) std::erase(dropped, without_port(address));
   MemberChange result;
   if (dropped.empty() || !usage.reachable || usage.network_disks.empty()) return result;
@@ -375,9 +373,9 @@ MemberChange check_dropped_addresses(const election::Member& before, const elect
   result.errors.push_back("the disks of " + manifests::join(usage.network_disks, ", ") +
                           " would stall when " + before.name + " loses the address " + old);
   result.next = "run `agentctl host drain " + before.name +
-                " --for-reboot`, repeat this command, remove " + old +
-                " from the host, and run `agentctl host undrain " + before.name +
-                "`. To accept the stall instead, add --force";
+                " --for-reboot`, repeat this command, remove the old address from the host, and "
+                "run `agentctl host undrain " +
+                before.name + "`. To accept the stall instead, add --force";
   return result;
 }
 

@@ -201,7 +201,7 @@ TEST_F(MembershipTest, AHostWithNetworkDisksIsDrainedBeforeItGivesUpAnAddress) {
   EXPECT_TRUE(needs_drain({"10.0.0.1", "10.1.0.1"}, {"10.0.0.1"}));
   EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.1", "10.1.0.1"}));
   EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.1:7401"}));
-  EXPECT_FALSE(needs_drain({"node1.example.org"}, {"10.0.0.1"}));
+  EXPECT_TRUE(needs_drain({"node1.example.org"}, {"10.0.0.1"}));
   usage.network_disks.clear();
   EXPECT_FALSE(needs_drain({"10.0.0.1"}, {"10.0.0.21"}));
 }
