@@ -53,7 +53,17 @@ const Instance* find_suspect(Context& ctx, const Subject& s, bool is_from_host) 
     if (!other.vm) continue;
     const NetworkState& network =
         network_on_host(ctx.index, other.instance, bridging_host(ctx.cluster, *other.vm));
-    if (network.suspect || !network.fault.empty()) return &other.instance;
+    // A firewall's rules may last, and may admit the clients. They only excuse a role that needs
+    // another one across that host's bridge.
+    const auto has_dependency = [&](const RoleName& role) {
+      return !s.desired.type->role(role)->after.empty();
+    };
+    const bool needs_its_bridge =
+        which == s.which ? std::ranges::any_of(s.instance.roles, has_dependency)
+                         : s.desired.type->starts_after(s.instance.roles, other.instance.roles);
+    if (network.suspect ||
+        (!network.fault.empty() && (network.fault != network.firewall || needs_its_bridge)))
+      return &other.instance;
     const Reachability& probed = other.vm->reachability;
     if (probed.address != other.instance.address) continue;
     // A hung guest fails its probes until it is reset, which says nothing about the network. Over
