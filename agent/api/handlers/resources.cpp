@@ -277,6 +277,9 @@ std::optional<ApiResponse> start_alone(const Call& call, Leader& leader,
                                        std::vector<election::CatalogChange>& changes) {
   changes.push_back({instance_stop_key(name), std::nullopt});
   if (desired.resource->ensure == Ensure::running) return std::nullopt;
+  // The new revision would keep the other VMs stopped when the cluster is back.
+  if (leader.desired().maintenance().cluster_shutdown)
+    return refused("the cluster is shut down", {}, "first run: agentctl cluster shutdown --cancel");
   Resource started = *desired.resource;
   started.ensure = Ensure::running;
   if (auto refusal = refuse_expired(leader, started)) return refusal;
