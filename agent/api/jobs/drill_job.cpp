@@ -111,6 +111,13 @@ struct CheckedDrill {
     for (const RecoveryRow& row : loss.recoveries()) {
       if (row.resource() == resource.value) *answer.mutable_predicted() = row;
     }
+    // A drill kills the VMs itself, so it would pass where quorum or fencing is missing. A
+    // self-test is about the hosts alone.
+    if (answer.predicted().state() == RecoveryState::never &&
+        !cluster.find_desired(resource)->resource->temporary) {
+      problem = {"there would be " + answer.predicted().text(),
+                 "see: agentctl plan --assume-lost " + host};
+    }
     DrillTimes times;
     *times.mutable_predicted() = answer.predicted();
     details.set_times(times.SerializeAsString());

@@ -98,13 +98,12 @@ TEST_F(Drill, promotes_the_replica_and_leaves_other_resources_alone) {
   EXPECT_EQ(neighbor(), before);
 }
 
-TEST_F(Drill, fails_if_nothing_would_fence_the_vm) {
+TEST_F(Drill, refuses_if_nothing_would_fence_the_vm) {
   declare(replicated + ", on_isolation: ignore");
-  const api::JobRow job = finish(begin());
-  EXPECT_EQ(job.state(), api::JobState::failed);
   EXPECT_PRED_FORMAT2(IsSubstring, "neither a guard nor a fence agent would stop it on node1",
-                      job.message());
-  EXPECT_EQ(cluster.host_of_vm(vm), node2);
+                      post());
+  cluster.run_for(10s);
+  EXPECT_EQ(cluster.host_of_vm(vm), node1);
 }
 
 TEST_F(Drill, replaces_disks_only_with_consent) {
