@@ -32,10 +32,19 @@ bool note_planned_start(const ClusterState& cluster, const Plan& planned, const 
     if (action.instance != instance.name) continue;
     const auto* start = std::get_if<StartVm>(&action.work);
     if (!start && !std::holds_alternative<Resume>(action.work)) continue;
+    const HostView& host = *find_by(cluster.hosts, &HostView::id, action.on);
+    const std::string& fault =
+        state_of_network(host.network_states, instance.address, instance.interfaces).client_fault();
+    if (!fault.empty()) {
+      effect.kind = LossEffect::Kind::blocked;
+      effect.reason =
+          "it would start on " + host.name + ", where clients cannot reach it: " + fault;
+      return true;
+    }
     const bool keeps_disk =
         !start || storage.survives_host_loss || (storage.replicated && !start->new_disk);
     effect.kind = keeps_disk ? LossEffect::Kind::restart : LossEffect::Kind::replace;
-    effect.to = find_by(cluster.hosts, &HostView::id, action.on)->name;
+    effect.to = host.name;
     effect.uses_standby = start && start->standby != Incarnation{};
     if (start && keeps_disk && storage.replicated) effect.reason = "its replica there is promoted";
     return true;
