@@ -150,12 +150,28 @@ Reason why_iso_is_missing(ImageDistribution& images, const HostView& host, const
   return {delay->waiting ? ReasonCode::resize_pending : ReasonCode::resize_blocked, delay->why};
 }
 
+// libvirt would leave a part of the limit in place on a host that cannot set all of it.
+Reason why_host_cannot_limit_network(const HostView& host, const Subject& s) {
+  const Requirement traffic_control{Requirement::Kind::program, "tc"};
+  if (!host.requirements.contains(traffic_control))
+    return {ReasonCode::resize_pending, "waiting for " + host.name + " to check its kernel"};
+  const Reason lack = requirement_problem(host, s.instance, traffic_control);
+  if (lack.empty()) return {};
+  return {
+      ReasonCode::resize_blocked,
+      host.name + " " + lack.text + ". Remove the limit, or run: agentctl migrate " + s.name.value};
+}
+
 // Returns why the action cannot be sent now; empty when it can.
 Reason resize_obstacle(Context& ctx, ImageDistribution& images, const Subject& s,
                        const ResizeVm& work) {
   const HostId host = s.vm->host;
   if (const std::string iso = find_missing_iso(ctx, s, work); !iso.empty())
     return why_iso_is_missing(images, *ctx.index.host(host), iso);
+  if (!value_or(work.settings, "network_bandwidth").empty()) {
+    if (Reason lack = why_host_cannot_limit_network(*ctx.index.host(host), s); !lack.empty())
+      return lack;
+  }
   const std::string shortage =
       growth_shortage(*ctx.ledger().of(host), work.added_memory_kib, work.added_vcpus);
   if (!shortage.empty()) {

@@ -10,6 +10,16 @@
 namespace cierzo::reconciler {
 namespace {
 
+const char* configure_reason(const Subject& s) {
+  const std::string& applied = s.vm->network_digest;
+  if (applied.empty()) return "the guest has booted";
+  if (differs_by_resize(applied, s.wanted.network_digest)) return "the VM was resized";
+  Instance other = s.instance;
+  other.link_down = !other.link_down;
+  return make_configure(s.desired, other, {}).digest == applied ? "its link has changed"
+                                                                : "the resource's members changed";
+}
+
 // Health checks get the same inputs as `start`. If those have changed, `start` runs next.
 std::string health_check_reason(const Subject& s) {
   if (s.vm->checks_digest.empty()) return "no health checks are set up yet";
@@ -146,10 +156,7 @@ Decision configure_network(Context& ctx, const Subject& s) {
                          : "setup of the guest's volumes and network";
   if (const Decision decision = ctx.back_off(s.name, what, vm.configure)) return decision;
   return ctx.emit(s.name, vm.host, make_configure(s.desired, s.instance, vm.incarnation),
-                  vm.network_digest.empty() ? "the guest has booted"
-                  : differs_by_resize(vm.network_digest, s.wanted.network_digest)
-                      ? "the VM was resized"
-                      : "the resource's members changed");
+                  configure_reason(s));
 }
 
 Decision set_health_checks(Context& ctx, const Subject& s) {

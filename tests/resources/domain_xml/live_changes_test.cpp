@@ -78,6 +78,18 @@ TEST(LiveChanges, AnInterfaceThatTheTemplateDisconnectsStaysDown) {
   EXPECT_NE(raised[0].find("52:54:00:00:00:01"), std::string::npos);
 }
 
+TEST(LiveChanges, AnInterfaceInAVlanGetsAndLosesItsLimit) {
+  DomainInput input = input_with({});
+  input.attachments[0].vlan = 20;
+  input.instance.limits.network_bandwidth = 1'000'000;
+  const std::string running = domain_xml(input);
+  const std::vector<BridgePort> tagged{{"tap", "br0", input.instance.mac, 20}};
+  const std::string raised = interfaces_with_limit(running, tagged, 2'000'000).at(0);
+  EXPECT_NE(raised.find(R"(<outbound average="2000")"), raised.npos);
+  EXPECT_EQ(raised.find(R"("1000")"), raised.npos);
+  EXPECT_EQ(interfaces_with_limit(running, tagged, 0).at(0).find("<bandwidth"), std::string::npos);
+}
+
 TEST(LiveChanges, TheFirmwareVolumeAndTheDrivesHaveNoLimit) {
   DomainInput input = input_with({"a.iso"});
   input.volumes = {{"data", "/data.qcow2", "qcow2"}, {firmware_volume, "/firmware.qcow2", "qcow2"}};

@@ -488,6 +488,10 @@ class Scenario {
         host.network_states = {{.cidr = "10.0.0.0/8",
                                 .fault = value == "fault" ? "a firewall drops packets" : "",
                                 .firewall = "a firewall drops packets"}};
+      else if (name == "tc")
+        host.requirements[{Requirement::Kind::program, "tc"}] = {
+            value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,
+            "lacks the program tc"};
       else if (name == "cdrom")
         host.requirements[{Requirement::Kind::file, "/srv/a.iso"}] = {
             value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,
