@@ -81,7 +81,7 @@ def three_frozen_guests():
                     for name in ROLES]
             for job_id in jobs:
                 row = backups.ended(created, job_id)
-                assert row["state"] == "failed" and "agentctl reset" in row["message"], row
+                assert row["state"] == "failed" and "does not respond to a thaw" in row["message"], row
             yield created
 
 
@@ -89,6 +89,8 @@ def test_a_guest_that_has_written_nothing_is_reset_and_serves_with_its_data(clus
     assert cluster.writer.missing() == []
     assert guest(cluster, "idle").shell(BOOT_ID) != cluster.boots["idle"]
     assert_serves_again(cluster, "idle")
+    cluster.wait_until(lambda: any("is reset, because its guest has stayed frozen" in title
+                                   for title in cluster.notified), 30, "the reset is notified")
 
 
 def test_the_problem_is_critical_and_outlasts_the_agent_and_the_leader(cluster):
@@ -101,10 +103,6 @@ def test_the_problem_is_critical_and_outlasts_the_agent_and_the_leader(cluster):
             lambda name=name, outlook=outlook: (found := problem(cluster, name))
             and outlook in found["text"] and found, 30, f"{name} is reported")
         assert row["critical"] and f"agentctl reset {name}-vm-1" in row["text"], row
-    print(cluster.agentctl(cluster.leader(), "status"), cluster.notified)
-    # The failed backups alone would name only the resources.
-    cluster.wait_until(lambda: any("-vm-1" in title for title in cluster.notified), 60,
-                       "the instances are notified")
 
 
 def test_a_guest_that_is_still_frozen_is_backed_up_and_then_reset_by_hand(cluster):

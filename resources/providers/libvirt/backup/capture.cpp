@@ -343,9 +343,10 @@ class Capturer::Capture final : public DiskCapture {
   void thaw(const DomainFound& domain) {
     if (!marker_.thaw) return;
     if (!thaw_guest(domain)) {
+      // The status shows this error until the next backup, so it must not advise a reset.
       refuse("the guest of " + name_.value +
-             " does not respond to a thaw, and may be unable to write. If it stays frozen, run: "
-             "agentctl reset " +
+             " does not respond to a thaw. To see whether it is still frozen, run: agentctl "
+             "describe " +
              name_.value);
     }
     send_to_watchdog("copying\n");
