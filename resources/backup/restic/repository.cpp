@@ -476,8 +476,17 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
   Words rest{"--ignore-ctime"};
   rest.insert(rest.end(), paths.begin(), paths.end());
   Stored stored;
-  retry_after_unlock(
-      [&] { stored = read_summary(upload(backup_arguments(tags, rest), {}, [] {})); });
+  const auto store = [&] {
+    retry_after_unlock(
+        [&] { stored = read_summary(upload(backup_arguments(tags, rest), {}, [] {})); });
+  };
+  const Outcome first = guarded(store);
+  if (first.ok()) return stored;
+  // restic also says this of an unchanged file whose data the repository has lost. With --force, it
+  // ignores the earlier snapshot. (pitfall K5: lost repository data)
+  if (first.text.find("source file could not be read") == std::string::npos) throw Refused{first};
+  rest.insert(rest.begin(), "--force");
+  store();
   return stored;
 }
 
