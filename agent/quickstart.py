@@ -267,6 +267,8 @@ class Demo:
                               "with a response from all three tiers:")
         self.reporter.show(page)
         self._status_table()
+        self.reporter.info("The servers and the balancer keep no data, so an empty disk does them no harm.")
+        self.reporter.info("The VMs prefer node1, because it comes first in the manifest's pool.")
 
     def move_leadership_to_the_database_host(self):
         """Makes sure that the leader runs the database, and that it can fail over at once."""
@@ -325,6 +327,8 @@ class Demo:
         after = self.cluster.wait_until(successor, 30, "another host is the leader", poll=0.02)
         self.result["leader_after"] = after
         self.reporter.success(f"{after} is the new leader")
+        self.reporter.info(f"{leader.name} may only be cut off, so its VMs are unknown until it must have paused them.")
+        self.reporter.info("Then the standbys take over. The other VMs first wait a few seconds for their host to return.")
 
         first_success = self._wait_for_visit(visits)
 
@@ -347,12 +351,14 @@ class Demo:
             return page if replaced and resource_state(status) == "running" else None
         page = self.cluster.wait_until(recovered, RECOVERY_SECONDS, f"{RESOURCE} runs again", poll=0.2)
         self._measure(cut_time, lost, first_success - cut_at)
+        self.reporter.success("all VMs run again, and the page is:")
         self.reporter.show(page)
         self._check_visits(visits)
         self.result["database_host_after"] = instances(self.cluster.status())[DATABASE]["host"]
         self._status_table()
-        self.reporter.info(f"leader elected after {self.result['leaderless_ms'] / 1000:.1f} s; "
-                           f"page available after {self.result['served_again_s']:.1f} s")
+        self.reporter.info(f"{leader.name} is still off, so the status reports it, and that no further host may fail.")
+        self.reporter.success(f"after the power cut, the cluster had a leader in {self.result['leaderless_ms'] / 1000:.1f} s "
+                              f"and served the page in {self.result['served_again_s']:.1f} s")
 
     def _check_visits(self, visits):
         """Fails unless the visit counter rose with every page, from before the power cut until now."""
