@@ -111,7 +111,9 @@ TEST_F(NextLoss, in_cluster_maintenance_is_not_promised_and_the_advice_keeps_the
   cluster.inject(fault::PowerCut{HostId{2}});
   cluster.run_for(30s);
   const auto status = ask<api::StatusView>("/v1/status");
-  EXPECT_EQ(api::to_json(status).find("abandon"), std::string::npos);
+  EXPECT_FALSE(status.resources(0).instances(0).advises_abandon());
+  for (const char* advice : {"disk abandon", "abandon_disk"})
+    EXPECT_EQ(api::to_json(status).find(advice), std::string::npos) << advice;
   const api::ProblemRow* problem =
       find_by(status.problems(), &api::ProblemRow::key, "instance/crm-vm-1");
   ASSERT_NE(problem, nullptr);
