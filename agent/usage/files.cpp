@@ -22,6 +22,10 @@ struct RingSlot {
 static_assert(sizeof(RingSlot) == 32);
 
 constexpr std::uint32_t ring_slots = usage_kept_s / usage_interval_s;
+// It shifts the slots, so that those of another format look outdated and are ignored.
+constexpr std::uint32_t ring_format = 1;
+
+std::uint32_t index_of(const RingSlot& slot) { return (slot.interval + ring_format) % ring_slots; }
 
 }  // namespace
 
@@ -38,7 +42,7 @@ void UsageFiles::write(const std::string& series, std::int64_t time,
     make_private_directory(directory_);
     file = UniqueFd(::open(path.c_str(), flags, 0600));
   }
-  const auto offset = static_cast<off_t>(slot.interval % ring_slots * sizeof slot);
+  const auto offset = static_cast<off_t>(index_of(slot) * sizeof slot);
   if (!file || ::pwrite(file.get(), &slot, sizeof slot, offset) < 0) refuse_errno(path);
 }
 
@@ -48,7 +52,7 @@ void UsageFiles::read(const std::string& series, std::int64_t shift, UsageHistor
   RingSlot slot;
   for (std::uint32_t index = 0;
        index < ring_slots && file.read(reinterpret_cast<char*>(&slot), sizeof slot); ++index) {
-    if (slot.interval % ring_slots != index) continue;
+    if (slot.interval == 0 || index_of(slot) != index) continue;
     UsageValues values;
     for (std::size_t figure = 0; figure < Figure::count; ++figure) {
       if (!std::isnan(slot.values[figure])) values[figure] = slot.values[figure];
