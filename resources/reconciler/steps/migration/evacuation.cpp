@@ -8,6 +8,7 @@
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/storage/promotion.hpp"
@@ -199,10 +200,19 @@ Decision Evacuation::evacuate(const Subject& s) {
   const std::string why_not_live =
       "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle);
   const bool has_replica_ready = home.drain != HostDrain::no && can_restart_on_replica(ctx_, s);
+  const HostView* next = has_replica_ready ? find_promotable(ctx_, s)->host
+                         : leaving.reason.empty()
+                             ? place(placement_request(ctx_, s), ctx_.ledger()).host
+                             : nullptr;
+  const bool would_lose_clients = next &&
+                                  client_fault_on(ctx_.index, s.instance, home.id).empty() &&
+                                  !client_fault_on(ctx_.index, s.instance, next->id).empty();
   // A restart that has begun is finished.
-  if (drain_forbids_restart(home, s.name) && !is_taken_down(vm) &&
-      (has_replica_ready ||
-       (leaving.reason.empty() && place(placement_request(ctx_, s), ctx_.ledger()).host))) {
+  if (would_lose_clients && !is_taken_down(vm)) {
+    leaving.loses_disk = false;
+    leaving.reason = "it would restart on " + next->name + ", where clients cannot reach it: " +
+                     client_fault_on(ctx_.index, s.instance, next->id);
+  } else if (drain_forbids_restart(home, s.name) && !is_taken_down(vm) && next) {
     leaving.loses_disk = false;
     leaving.reason = why_not_live + ". To restart it on another host, run: agentctl host drain " +
                      home.name + (home.drained_for_reboot ? " --for-reboot" : "");
