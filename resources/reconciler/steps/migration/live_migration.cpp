@@ -370,6 +370,10 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
       work.replica = replica->generation;
     work.evacuates = !evacuation_reason(ctx_, s, vm).empty() || vm_leaves_degraded_host(ctx_, s);
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);
+    if (!decision.acts() && ctx_.plan.blocked.back().reason.code == ReasonCode::maintenance) {
+      leaving.state = Leaving::State::waiting;
+      leaving.reason = ctx_.plan.blocked.back().reason.text;
+    }
   }
   ctx_.plan.leaving.push_back(std::move(leaving));
   return {decision};
