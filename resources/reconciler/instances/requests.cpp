@@ -132,8 +132,9 @@ RequestProblem check_subject(Context& ctx, const Subject& s, InstanceRequest& re
       }
       return to ? check_start_on(ctx, s, *to) : RequestProblem{};
     case RequestKind::restart:
-      if (request.rescue_cd.empty() && !(s.vm && s.vm->is_in_rescue()) &&
-          Dependencies(ctx).await_boot_dependencies(s)) {
+      // This is the advised end of a rescue, and the VM serves nobody meanwhile.
+      if (request.rescue_cd.empty() && s.vm && s.vm->is_in_rescue() && !to) return {};
+      if (request.rescue_cd.empty() && Dependencies(ctx).await_boot_dependencies(s)) {
         return {"it could not start again: a role that it starts after is not ready",
                 "a reset needs no new start"};
       }
