@@ -110,7 +110,8 @@ void add_passwords_of_line(const std::string& line, std::set<std::string>& found
       const std::size_t begin = line.find_last_not_of("-_abcdefghijklmnopqrstuvwxyz", at) + 1;
       if (line[next] == '=' || line[next] == ':') {
         add(value_at(line, line.find_first_not_of(" \t", next + 1)));
-      } else if (line[end] == ' ' && (takes_next_word || line[begin] == '-')) {
+      } else if (line[end] == ' ' &&
+                 (takes_next_word || line[begin] == '-' || line[end + 1] == '\'')) {
         add(value_at(line, line.find_first_not_of(' ', end)));
       }
     }
@@ -118,8 +119,18 @@ void add_passwords_of_line(const std::string& line, std::set<std::string>& found
   for (const char* word : {"password", "passwd", "passphrase", "pass", "pwd", "secret", "token",
                            "_key", "-key", "apikey"})
     add_after(word, false);
-  for (const char* word : {"requirepass", "masterauth", "identified by", "bearer"})
+  for (const char* word : {"requirepass", "masterauth", "identified by", "bearer", "sshpass -p"})
     add_after(word, true);
+  // These short options mean a password only for their programs.
+  constexpr std::pair<std::string_view, std::string_view> options[] = {{"mysql", " -p"},
+                                                                       {"mariadb", " -p"},
+                                                                       {"redis-cli", " -a "},
+                                                                       {"curl", " -u "},
+                                                                       {"curl", " --user "}};
+  for (const auto& [program, option] : options) {
+    const std::size_t at = line.find(option, line.find(program));
+    if (at != line.npos) add(value_at(line, at + option.size()));
+  }
   for (std::size_t at = line.find("://"); at != line.npos; at = line.find("://", at + 1)) {
     const std::size_t colon = line.find_first_of(":/ ", at + 3),
                       end = line.find_first_of("@/ ", at + 3);
