@@ -218,7 +218,7 @@ void LossForecast::explain_outage(const Plan& last, Failover& failover) const {
   }
   const Blocked* blocked = find_by(last.blocked, &Blocked::instance, effect.instance);
   const Reason reason = blocked ? blocked->reason : Reason{{}, "its failover cannot be predicted"};
-  const HostId home = failover.location->host;
+  const HostView* home = find_by(cluster_.hosts, &HostView::id, failover.location->host);
   effect.kind = is_placement_failure(reason.code) ? Kind::no_host : Kind::blocked;
   effect.reason = reason.text;
   if (reason.code == ReasonCode::disk_unavailable) {
@@ -227,15 +227,18 @@ void LossForecast::explain_outage(const Plan& last, Failover& failover) const {
   } else if (reason.code == ReasonCode::storage_mismatch) {
     effect.kind = Kind::unavailable;
     effect.reason = "no other host is known to have the same storage as " + effect.host;
-  } else if (reason.code == ReasonCode::host_unreachable && effect.is_unguarded &&
-             last.hosts_to_fence.contains(home)) {
+  } else if (reason.code == ReasonCode::host_unreachable && effect.is_unguarded && home &&
+             home->is_loss_assumed && !home->maintenance &&
+             home->fencing_status != FencingStatus::proven) {
     const Location& location = *failover.location;
     const bool has_only_disk =
         !fails_over(*location.instance) && !needs_replica_host(*location.instance);
     effect.kind = has_only_disk ? Kind::unavailable : Kind::blocked;
-    effect.reason = has_only_disk
-                        ? describe_missing_disk(location)
-                        : "neither a guard nor a fence agent would stop it on " + effect.host;
+    effect.reason =
+        has_only_disk ? describe_missing_disk(location)
+        : with_fence_agent_.contains(home->id)
+            ? "a maintenance or a mass failure would keep " + effect.host + " from being fenced"
+            : "neither a guard nor a fence agent would stop it on " + effect.host;
   }
 }
 

@@ -23,7 +23,7 @@ struct DrillDestination {
 std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
   const HostView& home = *ctx.index.host(s.vm->host);
   if (ctx.cluster.maintenance) return cluster_maintenance_text;
-  if (ctx.cluster.network_maintenance) return "the network is in maintenance";
+  if (ctx.cluster.network_maintenance) return "the network is in maintenance, or has just left it";
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
   if (home.maintenance) return home.name + " is in maintenance";
   if (s.vm->run != RunState::running) return "it is not running";
@@ -137,6 +137,7 @@ std::string assign_drill_hosts(Context& ctx, std::size_t resource, DrillPlan& dr
   Dependencies dependencies(ctx);
   for (const std::size_t which : dependencies.placement_order(ctx.cluster.desired[resource])) {
     const Subject s = ctx.subject(resource, which);
+    if (s.vm && s.vm->is_in_rescue()) return s.name.value + " is in rescue";
     if (s.ensure == Ensure::running && (!is_ready(s) || ctx.index.in_flight<MigrateVm>(s.name)))
       return s.name.value + " is not ready";
     InstanceRequest* request = find_value(drill.requests, s.name);
