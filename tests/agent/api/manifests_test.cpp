@@ -493,7 +493,9 @@ TEST_F(ManifestTest, ADiffHasNoPasswords) {
       send_as(
           alice, "PUT", shop_path,
           shop_with({"export DB_PASSWORD='hunter2 x'", "redis-server --requirepass hunter3",
-                     "redis-cli -a hunter3 ping",
+                     "redis-cli -a hunter3 ping", "redis-cli -a hunter9 ping", "mysql -phunter10",
+                     "curl -u me:hunter11 x", "sshpass -p hunter12 ssh x",
+                     "psql -c \"ALTER USER me PASSWORD 'hunter13'\"",
                      "curl https://me:hunter4@example.org/ -H 'Authorization: Bearer hunter5'",
                      "tool --token hunter6 --password $FROM_ENV",
                      R"(echo '{"api_key": "hunter7"}')", "cat <<END", "-----BEGIN PRIVATE KEY-----",
