@@ -537,7 +537,7 @@ TEST_F(Ctl, RetryAcceptsAResourceOrOneInstance) {
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"retry", "mine/mine-one-1"}), exit_done);
   EXPECT_EQ(last_request().body,
-            api::to_json(message<api::RetryRequest>(R"pb(instance: "mine-one-1")pb")));
+            api::to_request_json(message<api::RetryRequest>(R"pb(instance: "mine-one-1")pb")));
   EXPECT_EQ(out_, "mine-one-1 one: reset\n");
   EXPECT_EQ(run({"retry", "mine"}), exit_done);
   EXPECT_EQ(last_request().body, api::to_request_json(api::RetryRequest{}));
