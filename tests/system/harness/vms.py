@@ -213,8 +213,9 @@ def leaks(cluster, prefix, disks):
         domains = set(host.virsh("list", "--all", "--name").split())
         found += [f"{host.name}: domain {name} has no QEMU process"
                   for name in domains - set(live)]
+        # libvirt names the taps of foreign VMs. The firewall probe keeps its ports, czf*, for good.
         taps = [line for line in host.run("ip", "-o", "link").splitlines()
-                if ": cz" in line or ": vnet" in line]  # libvirt names those of foreign VMs.
+                if (": cz" in line and ": czf" not in line) or ": vnet" in line]
         if len(taps) != len(live):
             found.append(f"{host.name}: {len(taps)} taps for {len(live)} QEMU processes")
         for file in state_files(host):
