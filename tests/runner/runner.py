@@ -69,10 +69,13 @@ def files_in(paths):
 
 
 def production_digest():
-    """Identifies the production code in the working tree, whatever its history."""
+    """Identifies the production code in the working tree, whatever its history.
+
+    The version number is left out, because a release gets its number after the modules have passed.
+    """
     digest = hashlib.sha256()
     for file in files_in(PRODUCTION):
-        content = file.read_bytes()
+        content = re.sub(rb"set\(cierzo_version [^)]*\)", b"", file.read_bytes())
         digest.update(f"{file} {file.stat().st_mode & 0o100} {len(content)}\n".encode() + content)
     return digest.hexdigest()[:12]
 

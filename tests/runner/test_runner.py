@@ -152,6 +152,15 @@ def test_only_production_code_outdates_a_result():
     assert run("report") == (1, [])
 
 
+def test_a_new_version_number_keeps_the_results():
+    write("CMakeLists.txt", "set(cierzo_version 1.0.0-rc1)\nproject(a)\n")
+    run("full")
+    write("CMakeLists.txt", "set(cierzo_version 1.0.0)\nproject(a)\n")
+    assert run("report") == (0, [])
+    write("CMakeLists.txt", "set(cierzo_version 1.0.0)\nproject(b)\n")
+    assert run("report") == (1, [])
+
+
 def test_a_pass_does_not_count_for_code_that_was_edited_meanwhile():
     write(f"tests/{A}", f"echo >>election/b.cpp; {PASS}")
     run("modules", A)
