@@ -1,6 +1,7 @@
 #include "resources/storage/replica/replica_directory.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <fstream>
 #include <iomanip>
 #include <sstream>
@@ -50,12 +51,17 @@ std::string ReplicaDirectory::changes_path(const std::string& volume) const {
   return path + "/changes-" + nbd_export_name(volume);
 }
 
+// An unreadable marker must not count as missing, because a directory without one is replaced and
+// deleted.
 std::optional<ReplicaMarker> ReplicaDirectory::marker() const {
-  std::istringstream in(file_text(path + marker_file));
+  const std::string name = path + marker_file;
+  std::ifstream in(name);
+  if (!in && errno != ENOENT && errno != ENOTDIR) refuse_errno(name);
   ReplicaMarker read;
   unsigned method = 0;
   in >> read.resource >> read.port >> read.reserved_bytes >> method >> read.base >> read.reverts >>
       read.unverified >> read.complete;
+  if (in.bad()) refuse("cannot read " + name);
   read.method = std::min(static_cast<SyncMethod>(method & 3), SyncMethod::comparison);
   return in ? std::optional(read) : std::nullopt;
 }
