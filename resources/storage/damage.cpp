@@ -8,7 +8,7 @@
 namespace cierzo {
 namespace {
 
-constexpr std::size_t recorded_resyncs_max = 8;
+constexpr std::ptrdiff_t open_resyncs_max = 8;
 
 std::string warn_of_damage(const InstanceName& name) {
   return "the disk of " + name.value +
@@ -26,12 +26,13 @@ bool record_resync_findings(ScrubRecord& record, const ResyncFindings& found,
     if (known.found == found || known.host != host) return false;
     known.settled = known.settled && found.suspect_blocks <= known.found.suspect_blocks;
     known.found = found;
-    return true;
+  } else {
+    std::erase_if(all, [](const SavedResync& resync) { return !resync.is_open(); });
+    all.push_back({found, host});
   }
-  std::erase_if(all, [](const SavedResync& resync) { return !resync.is_open(); });
-  // The oldest findings stay, as their blocks do in AuditFiles::store().
-  if (all.size() >= recorded_resyncs_max) all.pop_back();
-  all.push_back({found, host});
+  // The oldest open findings and the last ones stay, as their blocks do in AuditFiles::store().
+  if (std::ranges::count_if(all, &SavedResync::is_open) > open_resyncs_max)
+    all.erase(all.end() - 2);
   return true;
 }
 

@@ -46,6 +46,28 @@ AuditHeader read_audit_header(const AuditFiles& files, const std::string& direct
   return in && lineage_of(disk_id) == lineage_of(files.disk_id) ? header : AuditHeader{};
 }
 
+// Deletes the least useful of the other audits. The oldest open ones stay, because a later one may
+// compare copies that both have the damage. An audit without suspect blocks displaces no open one,
+// and exceeds the limit by one instead.
+void make_space_for_audit(const AuditFiles& files, const std::string& directory, bool is_suspect,
+                          std::uint64_t first_open) {
+  Paths others = list_audits(files);
+  std::erase(others, std::filesystem::path(directory));
+  const auto usefulness = [&](const std::filesystem::path& path) {
+    const ResyncFindings found = read_audit_header(files, path).found;
+    const bool is_open = found.suspect_blocks > 0 && first_open != 0 && found.id >= first_open;
+    return std::tuple(is_open, found.suspect_blocks > 0,
+                      is_open ? UINT64_MAX - found.id : found.id);
+  };
+  while (others.size() >= audits_per_instance_max) {
+    const auto least = std::ranges::min_element(others, {}, usefulness);
+    const bool is_open = std::get<0>(usefulness(*least));
+    if (is_open && !is_suspect && others.size() == audits_per_instance_max) return;
+    remove_tree(*least);
+    others.erase(least);
+  }
+}
+
 }  // namespace
 
 std::optional<ResyncAudit> AuditFiles::load(std::uint64_t id) const {
@@ -77,17 +99,7 @@ std::optional<ResyncAudit> AuditFiles::load(std::uint64_t id) const {
 void AuditFiles::store(std::uint64_t id, ResyncAudit audit, std::uint64_t first_open) const {
   const std::string directory = audit_directory(*this, id);
   make_private_directory(root);
-  if (const Paths all = list_audits(*this);
-      all.size() >= audits_per_instance_max && !path_exists(directory)) {
-    remove_tree(std::ranges::min(all, {}, [&](const std::filesystem::path& path) {
-      const ResyncFindings found = read_audit_header(*this, path).found;
-      // The oldest open audits stay, because a later one may compare copies that both have the
-      // damage.
-      const bool is_open = found.suspect_blocks > 0 && first_open != 0 && found.id >= first_open;
-      return std::tuple(is_open, found.suspect_blocks > 0,
-                        is_open ? UINT64_MAX - found.id : found.id);
-    }));
-  }
+  make_space_for_audit(*this, directory, audit.findings(id).suspect_blocks > 0, first_open);
   if (!guarded([&] { require_free_space(root, 2 * block_bytes * audit.blocks.size()); }).ok()) {
     const std::size_t stored = read_audit_header(*this, directory).found.saved_blocks;
     audit.limit(std::max(stored, audited_blocks_without_space));

@@ -182,6 +182,19 @@ TEST(KnownDamage, OutlastsManyLaterSuspicions) {
   EXPECT_EQ(record.resyncs.back().found.id, 20U);
 }
 
+TEST(KnownDamage, IsDisplacedOnlyByAnotherSuspicion) {
+  ScrubRecord record;
+  for (std::uint64_t id = 1; id <= 8; ++id) record_resync_findings(record, {id, 1, 1}, "node1");
+  for (std::uint64_t id = 9; id <= 12; ++id) record_resync_findings(record, {id, 1}, "node1");
+  EXPECT_EQ(select_resyncs(record).size(), 8U);
+  EXPECT_EQ(record.resyncs.size(), 9U);
+
+  record_resync_findings(record, {12, 1, 1}, "node1");
+  ASSERT_EQ(record.resyncs.size(), 8U);
+  EXPECT_EQ(record.resyncs.at(6).found.id, 7U);
+  EXPECT_EQ(record.resyncs.at(7).found.id, 12U);
+}
+
 TEST(KnownDamage, OutlastsLaterCrashesAndWarnsOfEachCopy) {
   ClusterState cluster;
   const InstanceName name{"db-1"};

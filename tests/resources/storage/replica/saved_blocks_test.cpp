@@ -74,6 +74,21 @@ TEST_F(SavedBlocksTest, TheOldestOpenAuditsOutlastSettledAndNewerOnes) {
   EXPECT_TRUE(files.load(30));
 }
 
+TEST_F(SavedBlocksTest, OnlyASuspectAuditDisplacesAnOpenOne) {
+  const AuditFiles files{state_ + "/disks/scrubbed", order_.instance, "db-main-1-0123"};
+  ResyncAudit suspect;
+  suspect.add(2, LostWrites::none, {"", 65536, 4}, "abcd", "efgh");
+  for (std::uint64_t id = 1; id <= 8; ++id) files.store(id, suspect, 1);
+  for (std::uint64_t id = 9; id <= 12; ++id) files.store(id, {}, 1);
+  for (std::uint64_t id = 1; id <= 8; ++id) EXPECT_TRUE(files.load(id)) << id;
+  EXPECT_EQ(list_directory(files.root).size(), 9U);
+
+  files.store(12, suspect, 1);  // The second replica has raised a suspicion.
+  EXPECT_EQ(list_directory(files.root).size(), 8U);
+  EXPECT_FALSE(files.load(8));
+  EXPECT_TRUE(files.load(12));
+}
+
 TEST_F(SavedBlocksTest, TheyExpire) {
   const std::string directory = save();
   const auto now = std::filesystem::file_time_type::clock::now();
