@@ -273,6 +273,14 @@ DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const R
   entry.state = std::ssize(entry.in_sync) + 1 >= entry.copies ? ReplicationState::in_sync
                 : entry.target != HostId{}                    ? ReplicationState::syncing
                                                               : ReplicationState::degraded;
+  // The record keeps the sync, because the host may return and continue it.
+  if (const HostView* source = ctx.index.host(record.host);
+      entry.state == ReplicationState::syncing && s.copies.unknown.empty() && source &&
+      source->state == HostState::lost) {
+    entry.state = ReplicationState::degraded;
+    entry.reason =
+        "its sync is interrupted, because " + source->name + " is " + describe_loss(*source);
+  }
   entry.replica = entry.in_sync.empty() ? entry.target : entry.in_sync.front();
   if (s.vm && !wants_replica(s)) {
     entry.reason = "replication begins when the VM is restarted";
