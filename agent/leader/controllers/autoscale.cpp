@@ -38,7 +38,8 @@ class AutoscaleController final : public Controller {
 
   void after_plan(const ClusterState& cluster, const Plan& /*plan*/) override {
     std::optional<StateIndex> index;
-    is_current_ = true;
+    // A plan without some records lacks cloud instances, and gives their roles no new readings.
+    is_current_ = !cluster.lacks_records;
     for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
       const Resource& resource = *cluster.desired[i].resource;
       for (const auto& [role, spec] : resource.roles) {
@@ -261,7 +262,7 @@ class AutoscaleController final : public Controller {
   std::map<AutoscaledRole, Tracked> tracked_;
   // A computation's backoff outlasts a policy.
   std::map<AutoscaledRole, Computation> computations_;
-  bool is_current_ = false;  // The readings are from the committed catalog.
+  bool is_current_ = false;  // The readings are from the whole committed catalog.
 };
 
 }  // namespace

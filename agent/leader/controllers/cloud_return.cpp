@@ -54,6 +54,7 @@ class CloudReturnController final : public Controller {
         !leader_.is_active() || (review_.is_blocked() && !is_urgent_))
       return;
     const auto cluster = std::make_shared<const ClusterState>(leader_.cluster());
+    if (cluster->lacks_records) return;  // A launch may be missing although it has not ended.
     if (const InstanceName* ended = find_ended(*cluster)) {
       reviewed_at_ = context_.now();
       return finish(*cluster, *ended);
