@@ -745,8 +745,12 @@ std::string Scenario::agentctl(const test::Command& command) {
   if (subcommand == "cluster" && command.words.at(1) == "upgrade") {
     api::FormatLevelRequest body;
     body.set_dry_run(command.option("dry-run") == "yes");
-    return await_response(cluster_->request(at, "POST", "/v1/cluster/upgrade", api::to_json(body)),
-                          "cluster upgrade");
+    const auto reply = cluster_->request(at, "POST", "/v1/cluster/upgrade", api::to_json(body));
+    if (const std::string isolated = command.option("isolate"); !isolated.empty()) {
+      cluster_->run_for(parse_duration(command.option("after")));
+      cluster_->inject(fault::Isolate{host(isolated)});
+    }
+    return await_response(reply, "cluster upgrade");
   }
   if (subcommand == "apply") {
     const auto before = declared_specs();

@@ -6,11 +6,12 @@
 #include "agent/api/views/hosts_view.hpp"
 
 namespace cierzo::api {
+namespace {
 
-void raise_format_level(const Call& call, const FormatLevelRequest& request) {
+// Returns the raise to store. It answers the call instead if there is none or a host holds it back.
+std::optional<FormatLevelView> check_format_raise(const Call& call, std::uint32_t wanted) {
   const std::vector<HostRow> hosts = call.cluster.host_rows();
   const std::uint32_t level = election::format_level(call.cluster.committed());
-  std::uint32_t wanted = request.format_level();
   if (wanted == 0) {
     // A level that only some hosts support is refused below, with the names of the others.
     const bool is_offered = std::ranges::any_of(
@@ -20,7 +21,7 @@ void raise_format_level(const Call& call, const FormatLevelRequest& request) {
   FormatLevelView view;
   view.set_previous_format_level(level);
   view.set_format_level(std::max(level, wanted));
-  if (wanted <= level) return call.reply(view);
+  if (wanted <= level) return call.finish({200, to_json(view)});
   std::vector<std::string> errors;
   for (const HostRow& host : hosts) {
     if (host.highest_format_level() >= wanted) continue;
@@ -31,11 +32,16 @@ void raise_format_level(const Call& call, const FormatLevelRequest& request) {
                                std::to_string(host.highest_format_level()));
   }
   if (!errors.empty()) {
-    return call.answer(refused("the format level was not raised to " + std::to_string(wanted),
+    return call.finish(refused("the format level was not raised to " + std::to_string(wanted),
                                errors,
                                "upgrade these hosts and bring them online, or remove them"));
   }
-  if (request.dry_run()) return call.reply(view);
+  return view;
+}
+
+void store_format_raise(const Call& call, std::uint32_t wanted) {
+  const auto view = check_format_raise(call, wanted);
+  if (!view) return;
   Call logged = call;
   logged.answer = [call, wanted](const ApiResponse& response) {
     if (response.status == 200) {
@@ -45,7 +51,25 @@ void raise_format_level(const Call& call, const FormatLevelRequest& request) {
     }
     call.answer(response);
   };
-  store_changes(logged, {{election::format_level_key, std::to_string(wanted)}}, to_json(view));
+  store_changes(logged, {{election::format_level_key, std::to_string(wanted)}}, to_json(*view));
+}
+
+}  // namespace
+
+void raise_format_level(const Call& call, const FormatLevelRequest& request) {
+  const auto view = check_format_raise(call, request.format_level());
+  if (!view) return;
+  if (request.dry_run()) return call.reply(*view);
+  // A host counts as online for one leader lease after its last answer. A host that passes the
+  // check again after that time has therefore answered since the request. The additional heartbeat
+  // interval allows for an answer that was already on its way.
+  const election::Timing timing = call.cluster.timing();
+  const Duration wait = timing.leader_lease + timing.heartbeat;
+  const auto store = [call, wanted = view->format_level()](Leader&) {
+    store_format_raise(call, wanted);
+  };
+  call.executor.after(
+      wait, call.guard(on_same_leader(call, call.executor.now() + wait + planning_limit, store)));
 }
 
 }  // namespace cierzo::api
