@@ -62,13 +62,47 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   return request;
 }
 
-// Throws unless the job succeeds, or has been accepted with --no-wait.
-void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer& answer) {
+// Returns true if a complete listing lacks the backup that the request names. Without an ID, any
+// backup of the resource would do. A damaged or unreachable repository proves no absence.
+bool is_backup_absent(Context& context, const api::BackupRequest& failed, const api::JobRow& job) {
+  api::BackupRequest request;
+  request.set_resource(failed.resource());
+  request.set_repository(job.repository());
+  request.set_request_id(random_id());
+  const auto is_requested = [&](const api::BackupRow& backup) {
+    return failed.id().empty() || backup.id() == failed.id();
+  };
+  try {
+    const api::BackupAnswer listing = ask_until_answered(context, "GET", "", request);
+    return listing.warnings().empty() && std::ranges::none_of(listing.backups(), is_requested);
+  } catch (const Refusal&) {
+    return false;
+  }
+}
+
+// Throws unless a job that needs a stored backup succeeds. A job does not report the kind of its
+// failure, so a listing decides between the statuses "failed" and "not found".
+api::JobRow await_job_on_backup(Context& context, const api::BackupRequest& request,
+                                JobFollower& follower) {
+  const api::JobRow ended = follower.await_end();
+  print_warnings(context, ended.warnings());
+  if (ended.state() == api::JobState::succeeded) return ended;
+  throw Refusal{is_backup_absent(context, request, ended) ? exit_not_found : exit_failed,
+                ended.message(),
+                ended.hint(),
+                {ended.errors().begin(), ended.errors().end()}};
+}
+
+// Throws unless the job succeeds, or has been accepted with --no-wait. `needed` is the request of a
+// job that needs a stored backup.
+void finish_job(Context& context, const WaitOptions& options, api::BackupAnswer& answer,
+                const api::BackupRequest* needed = nullptr) {
   api::JobRow& job = *answer.mutable_job();
   if (options.no_wait) {
     return answer.set_message("job " + job.id() + " was created; see: agentctl job list");
   }
-  job = JobFollower(context, job, options.timeout).await_success();
+  JobFollower follower(context, job, options.timeout);
+  job = needed ? await_job_on_backup(context, *needed, follower) : follower.await_success();
   answer.set_message(job.message());
 }
 
@@ -81,7 +115,8 @@ int run_job(Context& context, const BackupOptions& options, const std::string& m
   api::BackupRequest request = backup_request(options);
   request.mutable_confirmed()->Assign(confirmed.begin(), confirmed.end());
   api::BackupAnswer answer = ask_until_answered(context, method, ending, request);
-  finish_job(context, options, answer);
+  const bool needs_backup = ending == "/verify" || !request.id().empty();
+  finish_job(context, options, answer, needs_backup ? &request : nullptr);
   return print_message(context, answer);
 }
 
@@ -185,7 +220,7 @@ int run_backup_extract(Context& context, const BackupOptions& options) {
   FileReceiver receiver(options.destination, name);
   JobFollower job(context, ask_until_answered(context, "POST", "/extract", request).job());
   while (const auto piece = job.download()) receiver.add(*piece);
-  const api::JobRow& ended = job.await_success();
+  const api::JobRow ended = await_job_on_backup(context, request, job);
   receiver.commit();
   api::ExtractionView view = receiver.view();
   *view.mutable_job() = ended;

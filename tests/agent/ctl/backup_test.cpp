@@ -35,6 +35,35 @@ TEST_F(Ctl, BackupListNamesEachOtherCluster) {
   EXPECT_NE(out_.find("other cluster 3fa9c1d2 (host stage1)"), std::string::npos) << out_;
 }
 
+TEST_F(Ctl, AFailedBackupJobIsNotFoundOnlyIfAListingLacksItsBackup) {
+  const auto answer = message<api::BackupAnswer>("job {id: 'j' state: running}");
+  script("GET /v1/host", message<api::LocalHostView>("name: 'node1'"));
+  script("POST /v1/backups/verify", answer);
+  script("POST /v1/backups/extract", answer);
+  script("DELETE /v1/backups/ffffffff", answer);
+  script("GET /v1/jobs/j", message<api::JobRow>("id: 'j' state: failed message: 'the cause'"));
+  const std::vector<std::vector<std::string>> commands{
+      {"backup", "verify", "db", "--id", "ffffffff"},
+      {"backup", "extract", "db", "/etc", directory_.path + "/etc", "--id", "ffffffff"},
+      {"backup", "delete", "db", "ffffffff", "--yes"}};
+  for (const auto& command : commands) {
+    SCOPED_TRACE(command[1]);
+    script("GET /v1/backups", message<api::BackupAnswer>("backups {id: '05016a91'}"));
+    EXPECT_EQ(run(command), exit_not_found);
+    EXPECT_NE(err_.find("the cause"), std::string::npos) << err_;
+    script("GET /v1/backups", message<api::BackupAnswer>("backups {id: 'ffffffff'}"));
+    EXPECT_EQ(run(command), exit_failed);
+    script("GET /v1/backups", message<api::BackupAnswer>("warnings: 'a snapshot is damaged'"));
+    EXPECT_EQ(run(command), exit_failed);
+    script("GET /v1/backups", {api::no_leader("no quorum")});
+    EXPECT_EQ(run(command), exit_failed);
+  }
+  script("GET /v1/backups", api::BackupAnswer{});
+  EXPECT_EQ(run({"backup", "verify", "db"}), exit_not_found) << "it has no backup at all";
+  script("POST /v1/backups", answer);
+  EXPECT_EQ(run({"backup", "create", "db"}), exit_failed);
+}
+
 class BackupExtract : public Ctl {
  protected:
   // Extracts /etc into the test's directory, from a job that sends this one piece.
