@@ -76,6 +76,9 @@ void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
 BlockGraph BlockJobs::abort_backup_and_read_graph(const DomainFound& domain,
                                                   const VolumePaths& paths) {
   abort_backup_for_replica(domain);
+  // A quorum cannot take the disk from the job, and the device would stay parked.
+  if (has_backup_job(domain.handle.get()) == true)
+    refuse(FailureKind::timeout, "the backup of " + domain.name.domain + " has not ended yet");
   return {domain.handle.get(), paths};
 }
 

@@ -35,6 +35,18 @@ std::string without_our_prefix(const std::string& node) {
   return node;
 }
 
+// Returns the name of the node that a device uses, given its entry `inserted` in `query-block`. On
+// a disk without a quorum, the job of a backup puts an unnamed filter in between, which is skipped.
+std::string node_below_backup(const Json& nodes, const Json& inserted) {
+  std::string name = inserted.at("node-name");
+  if (inserted.at("drv") != "copy-before-write" || name.starts_with(catch_up_prefix)) return name;
+  const std::string file = inserted.value(Json::json_pointer("/image/backing-image/filename"), "");
+  for (const Json& node : nodes) {
+    if (node.at("drv") == "qcow2" && node.at("file") == file) return node.at("node-name");
+  }
+  return name;
+}
+
 }  // namespace
 
 // QEMU names a file with options of its own "json:{...}".
@@ -59,11 +71,13 @@ Json call_monitor(virDomainPtr domain, const std::string& command, Json argument
 
 BlockNodes::BlockNodes(virDomainPtr of, const VolumePaths& paths) : domain(of) {
   std::map<std::string, Json> devices;  // By libvirt's node.
-  for (const Json& device : call("query-block")) {
-    if (!device.contains("inserted") || !device.contains("qdev")) continue;
-    devices[without_our_prefix(device["inserted"].at("node-name"))] = device;
-  }
   const Json all = call("query-named-block-nodes", {{"flat", true}});
+  for (Json device : call("query-block")) {
+    if (!device.contains("inserted") || !device.contains("qdev")) continue;
+    const std::string current = node_below_backup(all, device["inserted"]);
+    device["inserted"]["node-name"] = current;
+    devices[without_our_prefix(current)] = device;
+  }
   for (const Json& node : all) names.insert(node.at("node-name").get<std::string>());
   for (const auto& [volume, path] : paths) {
     const std::vector<Json> chain = chain_of(all, path);
