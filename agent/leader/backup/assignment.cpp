@@ -71,19 +71,28 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
   return assignment;
 }
 
-// Beside an attached replica, a sync works on the quorum, and a backup on the disk below it. Only
-// the steps that change the block graph would cancel the backup.
-bool sync_allows_backup(const StateIndex& index, const Observed& vm) {
+// A catch-up works on the quorum, and a backup on the disk below it. QEMU refuses a backup only
+// during the mirror job of a full copy. The steps that change the block graph cancel the backup, so
+// waiting for a short sync is better.
+bool sync_allows_backup(const StateIndex& index, const ReplicationRecord& record,
+                        const Observed& vm, Duration waited) {
   using State = ReplicaLink::State;
+  constexpr std::uint64_t quickly_synced_bytes = 1 << 30;
+  constexpr Duration short_sync_time = std::chrono::minutes(2);
   const PrimaryState& disk = vm.primary;
-  constexpr std::uint64_t quickly_synced_bytes = 1 << 30;  // Waiting is better than a cancellation.
-  if (disk.layout.used_bytes <= quickly_synced_bytes) return false;
-  return !disk.unknown && disk.has_link(State::attached) && !disk.has_link(State::copied) &&
-         !disk.has_link(State::failed) && !index.replicating(vm.name, vm.host);
+  if (disk.unknown || disk.has_link(State::copied) || disk.has_link(State::failed) ||
+      index.replicating(vm.name, vm.host))
+    return false;
+  if (disk.has_link(State::attached)) return disk.layout.used_bytes > quickly_synced_bytes;
+  if (waited < short_sync_time) return false;
+  if (!disk.has_link(State::copying)) return true;
+  const RecordedReplica* syncing = syncing_replica(record);
+  const HostedReplica* target = syncing ? find_replica(index, vm.name, *syncing) : nullptr;
+  return target && target->replica->method != SyncMethod::full;
 }
 
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
-                         const DesiredResource& desired, const jobs::Job& job) {
+                         const DesiredResource& desired, const jobs::Job& job, Duration waited) {
   std::vector<backup::Part> parts;
   const std::set<RoleName> roles = covered_roles(desired);
   const bool is_manual = !job.user().empty();
@@ -95,7 +104,7 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
     if (!is_included(instance)) continue;
     if (!job.only_instance().empty() && index.copies(instance).launch)
       return give_up(instance.name.value + " runs in a cloud");
-    Assignment located = locate_disks(cluster, index, desired, instance, /*is_backup=*/true);
+    Assignment located = locate_disks(cluster, index, desired, instance, waited);
     if (!located.wait_reason.empty()) return located;
     backup::Part& part = parts.emplace_back(located.parts.front());
     part.set_instance(instance.name.value);
@@ -277,7 +286,8 @@ const DesiredResource* find_declared(const ClusterState& cluster, const std::str
 }
 
 Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
-                        const DesiredResource& desired, const Instance& instance, bool is_backup) {
+                        const DesiredResource& desired, const Instance& instance,
+                        std::optional<Duration> backup_waited) {
   const std::string& name = instance.name.value;
   const Copies copies = index.copies(instance);
   const DiskRecords records(cluster, index);
@@ -293,7 +303,8 @@ Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
     if (vm->run != RunState::running) return wait_for(name + " is not running");
     if (boots && needs_guest_commands(desired, instance)) return wait_for(name + " is booting");
     const bool syncs = syncing_replica(record.replication) || !vm->primary.is_settled();
-    if (syncs && !(is_backup && sync_allows_backup(index, *vm))) {
+    if (syncs &&
+        !(backup_waited && sync_allows_backup(index, record.replication, *vm, *backup_waited))) {
       return wait_for("the replica of " + name + " is being synchronized");
     }
     backup::Part part = part_on(vm->host);
@@ -326,7 +337,7 @@ std::vector<HostId> backup_hosts(const ClusterState& cluster) {
   return hosts;
 }
 
-Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
+Assignment assign_job(const ClusterState& cluster, const jobs::Job& job, Duration waited) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == jobs::EXTRACT) return assign_extraction(index, job);
@@ -338,7 +349,7 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job) {
                    : assign_pruning(cluster, index, nullptr, job);
   }
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  if (job.kind() == jobs::BACKUP) return assign_backup(cluster, index, *desired, job);
+  if (job.kind() == jobs::BACKUP) return assign_backup(cluster, index, *desired, job, waited);
   if (job.kind() == jobs::RESTORE) return assign_restore(cluster, index, *desired, job);
   return assign_pruning(cluster, index, desired, job);
 }

@@ -1,5 +1,6 @@
 // Decides which hosts perform a backup job, and whether it can begin now. Pure.
 #pragma once
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,15 +32,16 @@ struct Assignment {
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
 // Returns one part, on the host from which the instance's current disks can be read. While a
-// replica is being synchronized, it returns a reason to wait instead. The exception is a backup
-// (`is_backup`) of a large disk that already has another replica attached.
+// replica is being synchronized, it returns a reason to wait instead. Only a backup can run beside
+// a long sync. It passes `backup_waited`, the time for which its job has waited.
 [[nodiscard]] Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
                                       const DesiredResource& desired, const Instance& instance,
-                                      bool is_backup = false);
+                                      std::optional<Duration> backup_waited = {});
 
 // Splits the job into parts and chooses their hosts. A restore already has its parts, so only their
-// hosts and images are filled in.
-[[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job);
+// hosts and images are filled in. `waited` is the time since the first reason to wait.
+[[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job,
+                                    Duration waited = {});
 
 // Returns the free memory of the host, which the test VMs of a verification may use.
 [[nodiscard]] std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host);

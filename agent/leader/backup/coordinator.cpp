@@ -437,7 +437,11 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
     transient = {"waiting for the " + describe_job(other)};
     return;
   }
-  const auto assign = [job](const ClusterState& then) { return assign_job(then, job); };
+  const Time now = deps_.executor.now();
+  const Duration waited = now - transient.waiting_since.value_or(now);
+  const auto assign = [job, waited](const ClusterState& then) {
+    return assign_job(then, job, waited);
+  };
   // Only a restore places VMs.
   const std::optional<Assignment> assigned =
       job.kind() == jobs::RESTORE ? round.compute(job, assign) : assign(round.cluster());

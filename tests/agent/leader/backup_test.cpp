@@ -453,6 +453,42 @@ TEST_F(BackupJobs, ABackupRunsDuringTheMoveOfAReplica) {
   EXPECT_FALSE(begins(State::copying, false)) << "a mirror job may have the disk";
 }
 
+TEST_F(BackupJobs, ABackupWaitsOnlyTwoMinutesForTheSyncOfTheOnlyReplica) {
+  vms_.at(0).primary.links = {ReplicaLink{ReplicaLink::State::hashing, 2}};
+  run_for(110s);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
+  run_for(20s);
+  EXPECT_EQ(started(jobs::BACKUP), 1);
+}
+
+TEST_F(BackupJobs, ABackupRunsBesideACatchUpButNotBesideAMirror) {
+  using State = ReplicaLink::State;
+  const jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
+  const auto begins = [&](SyncMethod method, std::optional<State> link) {
+    ClusterState state = cluster();
+    HostView& target = state.hosts.emplace_back(host_);
+    target.id = {2};
+    Replica& replica = target.replicas.emplace_back();
+    replica.instance = {"shop-db-1"};
+    replica.generation = 2;
+    replica.method = method;
+    DiskRecord& record = state.disk_records[replica.instance];
+    record.instance = replica.instance;
+    record.resource = replica.resource = {"shop"};
+    record.replication = {ReplicationState::syncing, 2, target.id};
+    record.replication.replicas = {{target.id, 2}};
+    if (link) state.observed.at(0).primary.links = {ReplicaLink{*link, 2}};
+    EXPECT_FALSE(assign_job(state, job).wait_reason.empty()) << "the sync may be short";
+    return assign_job(state, job, 2min).wait_reason.empty();
+  };
+  EXPECT_TRUE(begins(SyncMethod::bitmap, State::copying));
+  EXPECT_TRUE(begins(SyncMethod::comparison, State::copying));
+  EXPECT_TRUE(begins(SyncMethod::full, std::nullopt)) << "the sync is queued";
+  EXPECT_FALSE(begins(SyncMethod::full, State::copying)) << "QEMU would refuse the job";
+  EXPECT_FALSE(begins(SyncMethod::bitmap, State::copied)) << "the attachment is due";
+  EXPECT_FALSE(begins(SyncMethod::bitmap, State::failed)) << "the detachment is due";
+}
+
 TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
   ClusterState state = cluster();
   state.desired[0].instances.edit()[0].external_disks.push_back({"/data.qcow2", false});
