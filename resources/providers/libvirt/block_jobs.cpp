@@ -68,24 +68,28 @@ bool BlockJobs::cancel_backup(const InstanceName& name, const std::string& cause
   return true;
 }
 
-void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
+void BlockJobs::try_to_abort_backup_for_replica(const DomainFound& domain) {
   if (cancel_backup(domain.metadata->instance, "a change of the replica"))
     end_backup(domain.handle.get());
+}
+
+void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
+  try_to_abort_backup_for_replica(domain);
+  // A quorum cannot take the disk from the job, and the device would stay parked.
+  if (has_backup_job(domain.handle.get()) == true)
+    refuse(FailureKind::timeout, "the backup of " + domain.name.domain + " has not ended yet");
 }
 
 BlockGraph BlockJobs::abort_backup_and_read_graph(const DomainFound& domain,
                                                   const VolumePaths& paths) {
   abort_backup_for_replica(domain);
-  // A quorum cannot take the disk from the job, and the device would stay parked.
-  if (has_backup_job(domain.handle.get()) == true)
-    refuse(FailureKind::timeout, "the backup of " + domain.name.domain + " has not ended yet");
   return {domain.handle.get(), paths};
 }
 
 // If the migration completes all the same, the leader discards its result.
 // (rule 25.13: migration onto a replica)
 void BlockJobs::abort_jobs_for_replica_detach(const DomainFound& domain) {
-  abort_backup_for_replica(domain);
+  try_to_abort_backup_for_replica(domain);
   if (migrations_.is_running(domain.metadata->instance)) virDomainAbortJob(domain.handle.get());
 }
 

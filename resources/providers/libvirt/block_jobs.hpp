@@ -57,6 +57,7 @@ class BlockJobs {
   [[nodiscard]] BlockGraph abort_backup_and_read_graph(const DomainFound& domain,
                                                        const VolumePaths& paths);
   // Ends a backup that has begun since. A step calls it again if it has waited before its change.
+  // Both functions throw if the backup's job does not end.
   void abort_backup_for_replica(const DomainFound& domain);
   // Ends a backup's job, and a live migration, which may be onto that replica. That needs the
   // monitor, so the connections to the replica must be broken first.
@@ -65,6 +66,8 @@ class BlockJobs {
  private:
   // Returns false if the instance has no backup.
   bool cancel_backup(const InstanceName& name, const std::string& cause);
+  // Cancels a backup and waits briefly for its job, which may outlast that.
+  void try_to_abort_backup_for_replica(const DomainFound& domain);
 
   Migrations migrations_;
   mutable std::mutex mutex_;
