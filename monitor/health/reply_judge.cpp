@@ -16,6 +16,8 @@ constexpr Duration next_result_slack = std::chrono::seconds(5);
 // The failures of a guest count once its disk has been idle for this long. It may still be shutting
 // down, which should_try_reboot_before_reset() allows for.
 constexpr Duration idle_disk_after = std::chrono::seconds(30);
+// Every VM is probed twice within this time, unless the probes themselves time out.
+constexpr Duration probe_wait_max = std::chrono::seconds(10);
 constexpr Duration outage_slack = std::chrono::minutes(1);
 
 }  // namespace
@@ -148,6 +150,12 @@ Checks::Result ReplyJudge::judge(const InstanceName& instance, const RoleCheck& 
     return excuse(
         "no other guest in its network replies to its host either. Check the firewall and the "
         "bridge of that host");
+  }
+  // A fast check would outrun the ARP probe that decides between a reboot and a reset. The first
+  // failure still counts if it cannot cause a reset by itself, because it starts that probe.
+  if (outage && !outage->has_replied && circumstances.address_answers &&
+      (!begins_outage || check.failures == 1) && now - outage->since < probe_wait_max) {
+    return excuse("its host has not yet probed whether the guest is alive");
   }
   return {Kind::failed, reply.text};
 }

@@ -58,6 +58,24 @@ TEST_F(ReplyJudgeTest, AnArpReplyIsASignOfLifeOnlyIfItFollowsTheFirstFailure) {
   EXPECT_TRUE(judge_.should_try_reboot_before_reset({"a"}, now_));
 }
 
+TEST_F(ReplyJudgeTest, AFastCheckDoesNotOutrunTheArpProbe) {
+  circumstances_ = {.address_answers = true, .address_probed = now_, .disk_requests = 7};
+  judge("a", Reply::passed);
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);  // This causes the probe.
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::excused);
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::excused);
+  circumstances_ = {.address_answers = false, .address_probed = now_, .disk_requests = 7};
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
+  EXPECT_FALSE(judge_.should_try_reboot_before_reset({"a"}, now_));
+}
+
+TEST_F(ReplyJudgeTest, AProbeThatNeverEndsExcusesAGuestOnlyBriefly) {
+  circumstances_ = {.address_answers = true, .address_probed = now_, .disk_requests = 7};
+  judge("a", Reply::passed);
+  for (int second = 0; second < 10; ++second) judge("a", Reply::no_reply);
+  EXPECT_EQ(judge("a", Reply::no_reply), Verdict::failed);
+}
+
 TEST_F(ReplyJudgeTest, SilenceCountsOnlyOnceAnotherGuestHasReplied) {
   judge("a", Reply::passed);
   judge("b", Reply::passed);
