@@ -201,6 +201,23 @@ class RandomRunner {
     fail("not converged: " + difference() + "plan: " + cluster_.open_work());
   }
 
+  [[nodiscard]] bool await_convergence() {
+    const Time give_up = cluster_.now() + converge_limit;
+    while (!cluster_.run_until([this] { return as_declared(); }, 10s)) {
+      if (cluster_.now() >= give_up) return false;
+      operator_.abandon_destroyed_disks();
+    }
+    return true;
+  }
+
+  [[nodiscard]] std::ptrdiff_t count_degraded_hosts() const {
+    const auto leads = cluster_.leader();
+    const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
+    if (leader == nullptr) return 0;
+    return std::ranges::count_if(leader->cluster().hosts,
+                                 [](const HostView& host) { return host.degraded.has_value(); });
+  }
+
   void heal_and_check() {
     cluster_.heal();
     const Time healed = cluster_.now();
@@ -216,15 +233,18 @@ class RandomRunner {
       if (!wanted_.contains(resource.number)) remove(resource);
     }
     if (!good()) return;
-    const Time give_up = cluster_.now() + converge_limit;
-    while (!cluster_.run_until([this] { return as_declared(); }, 10s)) {
-      if (cluster_.now() >= give_up) return not_as_declared();
-      operator_.abandon_destroyed_disks();
-    }
-    end_.healed_after = cluster_.now() - healed;
+    std::uint64_t generations = 0;
+    std::ptrdiff_t degraded_hosts = 0;
+    // A fault that has lasted until the healing can be diagnosed just after it. Its host is then
+    // evacuated, so the cluster must converge again.
+    do {
+      if (!await_convergence()) return not_as_declared();
+      end_.healed_after = cluster_.now() - healed;
+      generations = count_generations(cluster_);
+      degraded_hosts = count_degraded_hosts();
+      cluster_.run_for(3s);
+    } while (end_.healed_after < lead_limit && count_degraded_hosts() > degraded_hosts);
     // The state must be stable, apart from configuring guests that have just booted.
-    const std::uint64_t generations = count_generations(cluster_);
-    cluster_.run_for(3s);
     if (!cluster_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
     if (count_generations(cluster_) > generations + late_generations_max) {
       fail("replicas keep changing without a fault");
