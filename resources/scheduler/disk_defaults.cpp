@@ -12,6 +12,7 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/replica_placement.hpp"
+#include "resources/storage/driver.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo {
@@ -225,9 +226,11 @@ const ExternalDisk* find_unshared_disk(const Instance& instance, const Replicati
   for (const ExternalDisk& disk : instance.external_disks) {
     std::set<std::string> seen;
     const auto may_share = [&](const HostView* host) {
-      // A file that no manifest has declared yet has no marker, and only its path as its identity.
       const std::string* identity = find_value(host->storage, disk.source);
-      return !identity || (!identity->empty() && !seen.insert(*identity).second);
+      if (!identity) return true;
+      // A file that no manifest has declared yet has no marker, so any two may be the same.
+      const bool is_unmarked = identity->starts_with(unmarked_identity);
+      return !identity->empty() && !seen.insert(is_unmarked ? unmarked_identity : *identity).second;
     };
     if (std::ranges::none_of(pool.hosts, may_share) && !seen.empty()) return &disk;
   }

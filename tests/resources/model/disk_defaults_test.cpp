@@ -287,6 +287,22 @@ TEST_F(DiskDefaults, ADiskOfTheTemplateIsRefusedUnlessTheHostsShareIt) {
   }
 }
 
+TEST_F(DiskDefaults, AFileWithoutAMarkerMayBeSharedIfTwoHostsHaveIt) {
+  apply();
+  const std::string file = "/mnt/nas/data.raw";
+  DesiredResource after = *stored_;
+  for (Instance& vm : after.instances.edit()) vm.external_disks.push_back({file, false});
+  for (const std::uint32_t holders : {1U, 2U}) {
+    for (HostView& host : cluster_.hosts) {
+      host.storage[file] =
+          host.id.value <= holders ? "unmarked:" + std::to_string(host.id.value) + ":" + file : "";
+    }
+    problems_ = find_replication_problems(disks_, &*stored_, after, cluster_);
+    ASSERT_EQ(problems_.size(), 1U);
+    EXPECT_EQ(problems_[0].is_error, holders == 1) << problems_[0].text;
+  }
+}
+
 class ProtectionChanges : public DiskDefaults {
  protected:
   // Returns the first error of the last change.
