@@ -30,7 +30,10 @@ def image_that_survives_s3(cluster):
 
 @pytest.fixture(scope="module", name="app")
 def one_host():
-    """The VM's health check spins for as long as /run/spin exists. A restart removes that file."""
+    """The VM's health check spins for as long as /run/spin exists. A restart removes that file.
+
+    Its timeout is longer than the 2 s over which the host measures a VM's wait for the CPU.
+    """
     with cluster_with_webhook(hosts=1) as (cluster, url, titles):
         cluster.agentctl(cluster.leader(), "notify", "add", "hook", url)
         samples.apply(cluster, cluster.leader(), json.dumps({"generic": {"app": {
@@ -38,7 +41,7 @@ def one_host():
             "vm": {"ip": "10.77.1.20", "image": image_that_survives_s3(cluster), "stateful": True,
                    "disk_mode": "local", "start": "rm -f /run/spin",
                    "health_check": {"run": "while [ -e /run/spin ]; do :; done", "interval": "1s",
-                                    "timeout": "1s"}}}}}))
+                                    "timeout": "3s"}}}}}))
         yield types.SimpleNamespace(cluster=cluster, titles=titles, vm=Instance(cluster, NAME))
 
 
