@@ -272,6 +272,7 @@ void describe(Table<NetworkState>& table) {
   table.add("name", &NetworkState::name);
   table.add("firewall", &NetworkState::firewall);
   table.add("forwards", &NetworkState::forwards);
+  table.add("has_failed_long", &NetworkState::has_failed_long);
 }
 
 void describe(Table<OriginalVm>& table) {

@@ -18,6 +18,8 @@ constexpr Duration arp_interval = 5s;
 constexpr Duration uplink_timeout = 3s, address_timeout = 8s, gateway_timeout = 15s;
 // A firewall may drop everything for a moment while it is reloaded.
 constexpr Duration firewall_timeout = 3s;
+// A VM is not restarted for a port that renegotiates, or a cable that is plugged in again.
+constexpr Duration outage_timeout = 30s;
 // The time for health checks to pass again after a fault, and for all ports of a switch to return.
 constexpr Duration recovery_time = 20s;
 
@@ -141,6 +143,10 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
     if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
     if (network.firewall.has_failed_for(firewall_timeout)) state.firewall = network.firewall.fault;
     state.forwards = network.forwards;
+    // A gateway that has never answered may ignore this host's probes, and still serve its VMs.
+    state.has_failed_long =
+        network.uplink.has_failed_for(outage_timeout) ||
+        (network.gateway_has_answered && network.gateway.has_failed_for(outage_timeout));
     state.suspect = network.uplink.is_suspect(now) ||
                     (network.gateway_has_answered && network.gateway.is_suspect(now));
     // The other hosts need time to notice that a gateway on this host is back. (gateway_vm.hpp)

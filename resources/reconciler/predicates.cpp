@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "resources/common/lookup.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 
@@ -56,6 +57,11 @@ bool ends_service(const ActionSpec& work) {
   const auto* script = std::get_if<RunScript>(&work);
   if (!script) return std::holds_alternative<StopVm>(work);
   return script->kind == ScriptKind::stop || script->kind == ScriptKind::drain;
+}
+
+bool has_volumes_or_snapshots(const HostView& host, const Instance& instance) {
+  return !instance.volumes.empty() ||
+         find_by(host.snapshot_holders, &SnapshotHolder::instance, instance.name) != nullptr;
 }
 
 std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {

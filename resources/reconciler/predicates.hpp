@@ -16,6 +16,10 @@ namespace cierzo {
   return !storage_traits(instance.disk).survives_host_loss && !instance.stateful;
 }
 
+// True when the instance's disk on the host has more than its image could replace. No automatic
+// action gives such a disk up while its host answers, even if the instance is stateless.
+[[nodiscard]] bool has_volumes_or_snapshots(const HostView& host, const Instance& instance);
+
 // True when the instance can start on any eligible host after the loss of its own, because its disk
 // survives that loss or is not needed. It is false for a stateful instance with a replicated disk,
 // which needs a promotion instead.

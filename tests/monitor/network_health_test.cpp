@@ -100,6 +100,25 @@ TEST_F(NetworkHealthTest, AnUplinkIsSuspectAtOnceAndFaultyOnlyIfItStaysDown) {
   EXPECT_FALSE(network().suspect);
 }
 
+TEST_F(NetworkHealthTest, AFaultBecomesAnOutageAfterHalfAMinuteWithoutInterruption) {
+  uplink_ = "down";
+  run(28s);
+  uplink_.clear();
+  run(2s);
+  uplink_ = "down";
+  run(30s);
+  EXPECT_FALSE(network().is_outage());
+  run(2s);
+  EXPECT_TRUE(network().is_outage());
+  uplink_.clear();
+  run(2s);
+  EXPECT_FALSE(network().is_outage());
+  gateway_ = false;
+  run(40s);
+  EXPECT_TRUE(network().has_failed_long);
+  EXPECT_FALSE(network().is_outage()) << "the router may have failed for all hosts";
+}
+
 TEST_F(NetworkHealthTest, ALostProbeIsNoFault) {
   address_ = "silent";
   run(2s);
@@ -145,13 +164,16 @@ TEST_F(NetworkHealthTest, AGatewayThatReturnsOnThisHostIsUnconfirmedAtFirst) {
 
 TEST_F(NetworkHealthTest, AGatewayThatNeverAnsweredDoesNotSuspendRepairs) {
   gateway_ = false;
-  run(30s);
+  run(60s);
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::silent, false}));
   gateway_ = true;
   run(40s);
   gateway_ = false;
   run(60s);
-  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::silent, true}));
+  EXPECT_EQ(network(), (NetworkState{.cidr = cidr_,
+                                     .gateway = GatewayState::silent,
+                                     .suspect = true,
+                                     .has_failed_long = true}));
 }
 
 TEST_F(NetworkHealthTest, AFirewallIsReportedOnlyIfItLastsAndSuspendsNoRepairs) {

@@ -35,8 +35,15 @@ void mark_cut_off_gateways(std::vector<HostView>& hosts,
   for (const NetworkConfig& network : networks) {
     if (network.gateway.empty()) continue;
     const char* length = network.gateway.find(':') == std::string::npos ? "/32" : "/128";
-    if (HostView* host = find_host_that_cuts_off(hosts, network.key()))
-      host->network_states.push_back({network.gateway + length, cut_off_gateway_fault});
+    HostView* host = find_host_that_cuts_off(hosts, network.key());
+    if (!host) continue;
+    // Only an outage that the host sees by itself outlasts the VM. After any other, the VM would
+    // restart where it was.
+    const bool is_outage =
+        find_by(host->network_states, &NetworkState::cidr, network.key())->is_outage();
+    host->network_states.push_back({.cidr = network.gateway + length,
+                                    .fault = cut_off_gateway_fault,
+                                    .has_failed_long = is_outage});
   }
 }
 

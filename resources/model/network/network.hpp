@@ -102,10 +102,17 @@ struct NetworkState {
   // the `fault` only if another host `forwards` them, because no VM could go anywhere otherwise.
   std::string firewall{};
   bool forwards = false;  // The last probe for such a firewall has passed.
+  // The uplink or the gateway has failed for so long that waiting costs more than restarting a VM.
+  bool has_failed_long = false;
   bool operator==(const NetworkState&) const = default;
 
   // Returns why clients would not reach a VM on the host; empty if nothing is known.
   [[nodiscard]] const std::string& client_fault() const { return fault.empty() ? firewall : fault; }
+  // True when the fault is certain and old enough to restart VMs on other hosts. That of a firewall
+  // never is, because its rules may admit the clients.
+  [[nodiscard]] bool is_outage() const {
+    return has_failed_long && !fault.empty() && fault != firewall;
+  }
 };
 
 // The result of a host's probes of one of its VMs. It is empty if nothing is wrong.

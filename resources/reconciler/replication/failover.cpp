@@ -7,6 +7,7 @@
 
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
@@ -30,12 +31,14 @@ bool is_requested(const Context& ctx, const Subject& s, const HostedReplica& rep
   return start != nullptr && start->to == replica.host->id;
 }
 
-// Returns the best of these replicas, or nullptr: one whose host can run the VM and is not drained.
+// Returns the best of these replicas, or nullptr: one whose host can run the VM, is reachable for
+// clients and is not drained.
 const HostedReplica* choose_replica(Context& ctx, const Subject& s,
                                     const std::vector<const HostedReplica*>& replicas) {
   const auto best = std::ranges::min_element(replicas, {}, [&](const HostedReplica* hosted) {
     return std::tuple(!why_cannot_start(ctx, s, *hosted->host).empty(),
                       !is_requested(ctx, s, *hosted),
+                      !client_fault_on(ctx.index, s.instance, hosted->host->id).empty(),
                       s.vm && find_shortage(*hosted->host, s.instance), hosted->replica->unverified,
                       hosted->host->drain, hosted->host->degraded.has_value(),
                       !find_ready_standby(ctx, s, hosted->host->id));
@@ -72,6 +75,9 @@ std::string promotion_reason(Context& ctx, const Subject& s) {
     return "it is to start on another host";
   if (primary->is_drained_for(s.instance)) return "host " + name + " " + describe_drain(*primary);
   const HostedReplica& replica = *find_promotable_replica(ctx, s);
+  if (has_network_outage(ctx, s.instance, primary->id) &&
+      client_fault_on(ctx.index, s.instance, replica.host->id).empty())
+    return "host " + name + " has a network fault";
   if (may_restart_on_standby(ctx, s) && !replica.host->degraded && !replica.replica->unverified &&
       find_ready_standby(ctx, s, replica.host->id))
     return "its standby needs no boot";
@@ -168,6 +174,8 @@ Decision continue_promotion(Context& ctx, const Subject& s) {
   }
   const HostView* primary = ctx.index.host(record.host);
   std::string reason = "it takes over from the disk on " + ctx.index.host_name(record.host);
+  if (primary && has_network_outage(ctx, s.instance, primary->id))
+    reason = "host " + primary->name + " has a network fault";
   if (primary && primary->is_drained_for(s.instance))
     reason = "host " + primary->name + " " + describe_drain(*primary);
   if (primary && primary->state == HostState::lost)

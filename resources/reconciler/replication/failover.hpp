@@ -30,9 +30,9 @@ namespace cierzo::reconciler {
 // True when the instance's replica is in sync, and the VM could be restarted on its host now.
 [[nodiscard]] bool can_restart_on_replica(Context& ctx, const Subject& s);
 
-// Takes the next step of a promotion. It begins one if the primary is lost, is drained or cannot
-// run the VM, if its disk fails, or if the VM is to start on the replica's host. It cancels a
-// promotion that cannot end, and passes if none is needed.
+// Takes the next step of a promotion. It begins one if the primary is lost, is drained, has a
+// network outage or cannot run the VM, if its disk fails, or if the VM is to start on the replica's
+// host. It cancels a promotion that cannot end, and passes if none is needed.
 Decision promote_replica(Context& ctx, ImageDistribution& images, const Subject& s);
 
 // True when the command that promotes the replica in `record` has failed so often that the

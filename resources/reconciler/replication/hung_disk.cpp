@@ -63,8 +63,7 @@ std::string promote_from_hung_disk(Context& ctx, const Subject& s) {
 // once. Takes the capacity for that one, or returns why there will be none.
 // (rule 37.6: hung stateless VMs)
 std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& seen) {
-  if (!s.instance.volumes.empty() ||
-      find_by(ctx.index.host(seen.host)->snapshot_holders, &SnapshotHolder::instance, s.name))
+  if (has_volumes_or_snapshots(*ctx.index.host(seen.host), s.instance))
     return "it would lose its volumes or snapshots";
   if (ctx.mass_failure.is_active) return "mass-failure protection is active";
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
@@ -78,14 +77,8 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
     if ((!host.inventory_known && !is_away) || &host == s.copies.unfenced)
       return why_unreachable(host);
   }
-  Dependencies dependencies(ctx);
-  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    for (const RoleName& role : s.role(i).after) {
-      if (std::ranges::count(s.instance.roles, role) == 0 &&
-          dependencies.first_not_ready(s.resource, role, s.instance.seat))
-        return "it starts after the role " + role.value + ", which is not ready";
-    }
-  }
+  if (const RoleName* role = Dependencies(ctx).find_unready_dependency(s))
+    return "it starts after the role " + role->value + ", which is not ready";
   const HostView* next = place(placement_request(ctx, s), ctx.ledger()).host;
   if (!next) return "no other host has its image and room for it";
   if (next->disk_health.recovering || next->disk_health.failing)

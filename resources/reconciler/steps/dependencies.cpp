@@ -113,6 +113,17 @@ Decision Dependencies::await_boot_dependencies(const Subject& s) {
   return Decision::pass();
 }
 
+const RoleName* Dependencies::find_unready_dependency(const Subject& s) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    for (const RoleName& role : s.role(i).after) {
+      if (std::ranges::count(s.instance.roles, role) == 0 &&
+          first_not_ready(s.resource, role, s.instance.seat))
+        return &role;
+    }
+  }
+  return nullptr;
+}
+
 // A stopped instance, one that drains to return from a cloud, one that has the turn in a rollout,
 // and a stalled one of an `allow_partial` role, are not awaited as long as another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource, const RoleName& role,

@@ -40,6 +40,8 @@ class Dependencies {
   // ready instance of an `allow_partial` role is enough.
   std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role,
                                              const std::string& seat = {}, bool is_urgent = false);
+  // Returns a role of other instances that this one starts after and that is not ready, or nullptr.
+  const RoleName* find_unready_dependency(const Subject& s);
 
   // Returns the role's depth: 0 if it starts after no role, and otherwise one more than the
   // greatest depth of the roles in its `after`. Deeper roles start later and stop earlier.

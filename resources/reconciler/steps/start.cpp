@@ -17,6 +17,7 @@
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
+#include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
 #include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/scheduler/optional_instances.hpp"
@@ -103,11 +104,13 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
   return nullptr;
 }
 
-// True when the instance needs another host because its own has failed or is drained.
+// True when the instance needs another host because its own has failed, is drained or has a network
+// outage.
 bool is_displaced(const Context& ctx, const Subject& s) {
   const HostView* from =
       ctx.index.host(s.vm ? s.vm->host : previous_host_of(s.copies).value_or(HostId{}));
-  if (from && from->is_drained_for(s.instance)) return true;
+  if (from && (from->is_drained_for(s.instance) || has_network_outage(ctx, s.instance, from->id)))
+    return true;
   if (s.vm || has_local_data(s.instance)) return false;
   return s.copies.lost ||
          std::ranges::any_of(ctx.index.observed(s.name), [&](const Observed* seen) {
@@ -492,6 +495,12 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   // A host that a user has asked for takes precedence, and so does the destination of a move.
   const InstanceRequest* start = ctx.cluster.find_request(s.name, InstanceRequest::Kind::start);
   if (start && start->to != HostId{}) request.towards = start->to;
+  // A host with a network outage is eligible only for an instance that has nothing to lose there.
+  const auto& disks = s.copies.disks;
+  const Observed* kept = s.vm || disks.empty() ? s.vm : disks.front();
+  if (kept && has_network_outage(ctx, s.instance, kept->host) &&
+      (kept == s.vm || !must_give_up(ctx, s, *kept)))
+    request.leaves = kept->host;
   std::optional<Move> move = ctx.cluster.move;
   if (const InstanceRequest* drill = ctx.cluster.find_drill(s.name))
     move = Move{s.name, {}, drill->from, drill->to};

@@ -111,6 +111,16 @@ roles:
   return type;
 }
 
+std::shared_ptr<const Type> appliances_type() {
+  static const auto type = read({{"type.yaml", R"(
+type: appliances
+roles:
+  nas: {count: 1, stateful: true}
+  app: {count: 1, after: [nas]}
+)"}});
+  return type;
+}
+
 std::shared_ptr<const Type> plain_type() {
   static const auto type = read({{"type.yaml", "type: plain\nroles:\n  vm: {count: 1..}\n"}});
   return type;

@@ -24,6 +24,8 @@ std::shared_ptr<const Type> farm_type();
 std::shared_ptr<const Type> bell_type();
 // A source that publishes a port and a token, a listener that subscribes to it, and a bystander.
 std::shared_ptr<const Type> talk_type();
+// Has no scripts. The role `app` starts after the stateful role `nas`.
+std::shared_ptr<const Type> appliances_type();
 // One role, `vm`, without any script.
 std::shared_ptr<const Type> plain_type();
 

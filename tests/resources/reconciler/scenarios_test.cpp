@@ -163,13 +163,14 @@ class Scenario {
 
   // resource shop myshop ROLE=addresses ... [image=NAME] [image.ROLE=NAME] attribute=value ...
   std::string declare(const Command& c) {
-    const auto type = c.words.at(0) == "vault"   ? vault_type()
-                      : c.words.at(0) == "frail" ? frail_type()
-                      : c.words.at(0) == "plain" ? plain_type()
-                      : c.words.at(0) == "farm"  ? farm_type()
-                      : c.words.at(0) == "bell"  ? bell_type()
-                      : c.words.at(0) == "talk"  ? talk_type()
-                                                 : shop_type();
+    const auto type = c.words.at(0) == "vault"        ? vault_type()
+                      : c.words.at(0) == "frail"      ? frail_type()
+                      : c.words.at(0) == "plain"      ? plain_type()
+                      : c.words.at(0) == "farm"       ? farm_type()
+                      : c.words.at(0) == "bell"       ? bell_type()
+                      : c.words.at(0) == "talk"       ? talk_type()
+                      : c.words.at(0) == "appliances" ? appliances_type()
+                                                      : shop_type();
     manifests::Declaration declaration{c.words.at(0), c.words.at(1), {}, {}};
     for (const auto& [name, text] : c.options) {
       if (name.starts_with("image")) continue;
@@ -496,12 +497,17 @@ class Scenario {
         mark_cut_off_gateways(all, {{"lan", "10.0.0.0/8", "br0", "10.0.0.1", {}}});
         for (const HostView& one : all) cluster_.host(one.name).network_states = one.network_states;
       } else if (name == "uplink")
-        host.network_states = {{"10.0.0.0/8", value == "down" ? "the uplink is down" : "",
-                                GatewayState::not_probed, value != "up"}};
+        host.network_states = {
+            {.cidr = "10.0.0.0/8",
+             .fault = value == "down" || value == "outage" ? "the uplink is down" : "",
+             .suspect = value != "up",
+             .has_failed_long = value == "outage"}};
       else if (name == "firewall")
         host.network_states = {{.cidr = "10.0.0.0/8",
                                 .fault = value == "fault" ? "a firewall drops packets" : "",
-                                .firewall = "a firewall drops packets"}};
+                                .firewall = "a firewall drops packets",
+                                // As when the router has failed for all hosts.
+                                .has_failed_long = true}};
       else if (name == "tc")
         host.requirements[{Requirement::Kind::program, "tc"}] = {
             value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,

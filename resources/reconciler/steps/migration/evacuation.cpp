@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/desired/guest_needs.hpp"
 #include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
@@ -78,6 +79,8 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   const InstanceRequest* drill = ctx.cluster.find_drill(s.name);
   if (drill && drill->from == there.host && there.presence == Presence::absent)
     return "drill by " + drill->user;
+  if (has_network_outage(ctx, s.instance, there.host))
+    return "host " + ctx.index.host_name(there.host) + " has a network fault";
   // A VM that had to return has another incarnation, and stays. A disk alone has no incarnation.
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&
@@ -90,6 +93,12 @@ std::string why_disk_prevents_move(const Context& ctx, const Subject& s, const O
   if (needs_replica_host(s.instance)) return "it has no replica that could take over";
   if (s.instance.stateful) return "it is stateful and has a local disk";
   const HostView* home = ctx.index.host(there.host);
+  // Nobody has agreed to the loss of the disk, as one does for a drain.
+  if (has_network_outage(ctx, s.instance, there.host) && !home->is_drained_for(s.instance)) {
+    if (has_volumes_or_snapshots(*home, s.instance))
+      return "it would lose its volumes or snapshots";
+    if (ctx.cluster.releases.contains(s.name)) return "it was stateful until recently";
+  }
   const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
   return keeps ? "it has a local disk, which this drain must keep" : "";
 }
@@ -109,16 +118,23 @@ bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk
   const bool can_return =
       why_host_cannot_run(capacity_for_local_restart(*ctx.ledger().of(disk.host)), s.instance)
           .empty();
-  return there.host != nullptr && !(keeps_failing(s, there) && can_return);
+  if (there.host == nullptr || !can_return) return there.host != nullptr;
+  const bool gains_no_clients = has_network_outage(ctx, s.instance, disk.host) &&
+                                !ctx.index.host(disk.host)->is_drained_for(s.instance) &&
+                                !client_fault_on(ctx.index, s.instance, there.host->id).empty();
+  return !keeps_failing(s, there) && !gains_no_clients;
 }
 
 int reserve_evacuations(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
-  const auto is_drained = [](const HostView& host) { return host.drain != HostDrain::no; };
+  const auto is_evacuated = [](const HostView& host) {
+    return host.drain != HostDrain::no ||
+           std::ranges::any_of(host.network_states, &NetworkState::is_outage);
+  };
   const auto is_drill = [&](const auto& entry) {
     return cluster.find_drill(entry.first) != nullptr;
   };
-  if (!cluster.move && std::ranges::none_of(cluster.hosts, is_drained) &&
+  if (!cluster.move && std::ranges::none_of(cluster.hosts, is_evacuated) &&
       std::ranges::none_of(cluster.requests, is_drill))
     return 0;
   int evacuating = 0;
@@ -209,7 +225,9 @@ Decision Evacuation::evacuate(const Subject& s) {
   const HostView& home = *ctx_.index.host(vm.host);
   const std::string why_not_live =
       "live migration is not possible" + (live.obstacle.empty() ? "" : ": " + live.obstacle);
-  const bool has_replica_ready = home.drain != HostDrain::no && can_restart_on_replica(ctx_, s);
+  const bool has_outage = has_network_outage(ctx_, s.instance, home.id);
+  const bool may_use_replica = home.drain != HostDrain::no || has_outage;
+  const bool has_replica_ready = may_use_replica && can_restart_on_replica(ctx_, s);
   const HostView* next = has_replica_ready ? find_promotable_replica(ctx_, s)->host
                          : leaving.reason.empty()
                              ? place(placement_request(ctx_, s), ctx_.ledger()).host
@@ -222,6 +240,11 @@ Decision Evacuation::evacuate(const Subject& s) {
     leaving.loses_disk = false;
     leaving.reason = "it would restart on " + next->name + ", where clients cannot reach it: " +
                      client_fault_on(ctx_.index, s.instance, next->id);
+  } else if (has_outage && !home.is_drained_for(s.instance) && next && !is_taken_down(vm) &&
+             !restart_ends_outage(ctx_.index, s.instance, home, next->id)) {
+    leaving.loses_disk = false;
+    leaving.reason = why_not_live + ". A restart on " + next->name +
+                     " would not help, because that host has had a network fault too";
   } else if (drain_forbids_restart(home, s.name) && !is_taken_down(vm) && next) {
     leaving.loses_disk = false;
     leaving.reason = why_not_live + ". To restart it on another host, run: agentctl host drain " +
@@ -233,7 +256,7 @@ Decision Evacuation::evacuate(const Subject& s) {
     leaving.loses_disk = false;
     leaving.reason = is_taken_down(vm) ? "" : why_restart_must_wait(s);
     if (leaving.reason.empty()) moving_ = &s.name;
-  } else if (home.drain != HostDrain::no &&
+  } else if (may_use_replica &&
              ctx_.disk_record(s).replication.state == ReplicationState::syncing) {
     leaving.state = Leaving::State::waiting;
     leaving.loses_disk = false;
@@ -287,7 +310,13 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
 // serve does not wait for the other instances, which might be waiting for it.
 std::string Evacuation::why_restart_must_wait(const Subject& s) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
-  bool serving = s.vm->run == RunState::running;
+  const bool has_outage = has_network_outage(ctx_, s.instance, s.vm->host);
+  // Such a VM would not boot again before that role is ready, even if the network returns.
+  if (has_outage && starts_services_at_boot(s.desired, s.instance)) {
+    if (const RoleName* role = Dependencies(ctx_).find_unready_dependency(s))
+      return "waiting for the role " + role->value + " to become ready";
+  }
+  bool serving = s.vm->run == RunState::running && !has_outage;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const bool fails = role_of(*s.vm, s.instance.roles[i]).health == Health::failing;
     if (fails || find_open_breaker(ctx_, s, i)) serving = false;

@@ -1,6 +1,7 @@
-// Evacuation moves instances off a drained host, or one instance to a better host (rebalance.hpp).
-// It uses live migration where possible (live_migration.hpp). Otherwise the VM is stopped first and
-// then started elsewhere, because an instance has only one address:
+// Evacuation moves instances off a host that is drained or has a network outage
+// (network_faults.hpp), or one instance to a better host (rebalance.hpp). It uses live migration
+// where possible (live_migration.hpp). Otherwise the VM is stopped first and then started
+// elsewhere, because an instance has only one address:
 //
 //   1. One instance of a resource moves at a time, and only while all the others serve.
 //   2. Its roles are drained and stopped, and its VM is shut down.
@@ -31,8 +32,8 @@ namespace cierzo::reconciler {
 [[nodiscard]] std::string why_unsafe_to_move(const Context& ctx, const Subject& s);
 
 // True when an evacuated instance, whose VM has stopped, must start on another host without this
-// disk. It is false if no other host has capacity, or if starts there keep failing and the instance
-// can return to the disk.
+// disk. It is false if no other host has capacity. It is also false if the instance can return to
+// the disk, and starts on the other host keep failing or would not end its network outage.
 [[nodiscard]] bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk);
 
 // Reserves the destinations of the evacuations in progress, and returns their number. It runs

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
@@ -102,6 +103,19 @@ const std::string& client_fault_on(const StateIndex& index, const Instance& inst
 
 bool has_lost_uplink(const Context& ctx, const Subject& s) {
   return s.vm && !network_on_host(ctx.index, s.instance, s.vm->host).fault.empty();
+}
+
+bool has_network_outage(const Context& ctx, const Instance& instance, HostId host) {
+  return network_on_host(ctx.index, instance, host).is_outage() &&
+         !ctx.cluster.network_maintenance && !ctx.cluster.maintenance &&
+         !ctx.index.host(host)->maintenance;
+}
+
+bool restart_ends_outage(const StateIndex& index, const Instance& instance, const HostView& from,
+                         HostId to) {
+  const NetworkState& network = network_on_host(index, instance, to);
+  // All other hosts are suspect for as long as they miss the gateway that this VM is.
+  return network.client_fault().empty() && (!network.suspect || is_cut_off_gateway(from, instance));
 }
 
 Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s) {

@@ -1,5 +1,6 @@
-// The reaction to faults of guest networks. A VM whose host has lost the network is live-migrated,
-// or stays. It is never stopped for that, and the restart policy waits, because neither would help.
+// The reaction to faults of guest networks. A VM whose host has lost the network is live-migrated.
+// If that is not possible and the fault becomes an outage, the VM is evacuated as in a drain
+// (evacuation.hpp). The restart policy waits, because a restart on the same host would not help.
 #pragma once
 #include <string>
 
@@ -19,6 +20,15 @@ namespace cierzo::reconciler {
 
 // True when the host of the instance's VM has lost its network.
 [[nodiscard]] bool has_lost_uplink(const Context& ctx, const Subject& s);
+
+// True when the instance must leave the host even if that takes a restart, because its network has
+// an outage there (NetworkState::is_outage()). It is false during any maintenance.
+[[nodiscard]] bool has_network_outage(const Context& ctx, const Instance& instance, HostId host);
+
+// True when a restart on `to` would end the outage that the instance has on `from`. A suspect host
+// does not qualify, because the ports of a restarting switch return one by one.
+[[nodiscard]] bool restart_ends_outage(const StateIndex& index, const Instance& instance,
+                                       const HostView& from, HostId to);
 
 // Live-migrates a VM whose host has lost its network. It passes while the VM has to wait or stay.
 Decision leave_faulty_network(Context& ctx, LiveMigration& migrations, const Subject& s);
