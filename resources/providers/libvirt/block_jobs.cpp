@@ -76,7 +76,12 @@ void BlockJobs::try_to_abort_backup_for_replica(const DomainFound& domain) {
 void BlockJobs::abort_backup_for_replica(const DomainFound& domain) {
   try_to_abort_backup_for_replica(domain);
   // A quorum cannot take the disk from the job, and the device would stay parked.
-  if (has_backup_job(domain.handle.get()) == true)
+  const std::optional<bool> runs = has_backup_job(domain.handle.get());
+  if (!runs.has_value()) {
+    refuse(FailureKind::timeout, "libvirt does not say whether " + domain.name.domain +
+                                     " has a backup job: " + last_error().text);
+  }
+  if (*runs)
     refuse(FailureKind::timeout, "the backup of " + domain.name.domain + " has not ended yet");
 }
 

@@ -33,6 +33,21 @@ extern "C" int virDomainQemuMonitorCommand(virDomainPtr domain, const char* comm
   return 0;
 }
 
+// While this is set, it is the type of every VM's backup job for this thread, or -1 for an error.
+thread_local std::optional<int> fake_backup_job;
+
+extern "C" int virDomainGetJobStats(virDomainPtr domain, int* type, virTypedParameterPtr* values,
+                                    int* count, unsigned flags) {
+  const auto real = reinterpret_cast<decltype(&::virDomainGetJobStats)>(
+      dlsym(dlopen("libvirt.so.0", RTLD_NOW), "virDomainGetJobStats"));
+  if (!fake_backup_job) return real(domain, type, values, count, flags);
+  if (*fake_backup_job < 0) return real(nullptr, type, values, count, flags);
+  *type = *fake_backup_job;
+  int capacity = 0;
+  return virTypedParamsAddInt(values, count, &capacity, VIR_DOMAIN_JOB_OPERATION,
+                              VIR_DOMAIN_JOB_OPERATION_BACKUP);
+}
+
 namespace {
 
 constexpr auto read_error = R"({"node-name":"libvirt-1-format","type":"read","error":"I/O error"})";
@@ -99,6 +114,45 @@ TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   ASSERT_EQ(listen(server.get(), 1), 0);
   (void)replication.perform(name, copy);
   EXPECT_TRUE(backup.is_canceled());
+  std::filesystem::remove_all(config.state_directory);
+}
+
+TEST(ReplicaSync, changes_the_block_graph_only_if_libvirt_reports_no_backup_job) {
+  std::string why;
+  const auto host = make_test_host(HostKind::test_driver, why);
+  StartVm start = start_of(1, 1);
+  start.instance.disk = Disk::replicated;
+  const InstanceName& name = start.instance.name;
+  ASSERT_TRUE(host->drivers().compute.create(start).ok());
+
+  LibvirtConfig config;
+  config.uri = "test:///default";
+  config.state_directory = config.images_directory = testing::TempDir() + "cierzo-backup-job";
+  const Disks disks(config.images_directory, config.state_directory);
+  Hypervisor hypervisor(config);
+  Firewall firewall(config);
+  LibvirtReplication replication(config, hypervisor, disks, firewall);
+  const auto is_connected = [&] { return guarded([&] { (void)hypervisor.link.get(); }).ok(); };
+  ASSERT_TRUE(host->wait(is_connected, 10));
+
+  int monitor_commands = 0;
+  fake_monitor = [&](const std::string&) {
+    ++monitor_commands;
+    return Json::array();
+  };
+  const auto attach_with_job = [&](int type) {
+    fake_backup_job = type;
+    return replication.perform(name, {Replicate::Step::attach, 1}).text;
+  };
+  EXPECT_EQ(attach_with_job(VIR_DOMAIN_JOB_UNBOUNDED),
+            "the backup of " + name.value + " has not ended yet");
+  const std::string unknown = attach_with_job(-1);
+  EXPECT_TRUE(unknown.starts_with("libvirt does not say whether " + name.value)) << unknown;
+  EXPECT_EQ(monitor_commands, 0);
+  (void)attach_with_job(VIR_DOMAIN_JOB_NONE);
+  EXPECT_GT(monitor_commands, 0);
+  fake_backup_job.reset();
+  fake_monitor = {};
   std::filesystem::remove_all(config.state_directory);
 }
 
