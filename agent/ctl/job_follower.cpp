@@ -154,10 +154,15 @@ const api::JobRow& JobFollower::await_end() {
 }
 
 const api::JobRow& JobFollower::await_success() {
-  print_warnings(context_, await_end().warnings());
-  if (job_.state() == api::JobState::succeeded) return job_;
+  require_success(context_, await_end());
+  return job_;
+}
+
+void require_success(Context& context, const api::JobRow& ended) {
+  print_warnings(context, ended.warnings());
+  if (ended.state() == api::JobState::succeeded) return;
   throw Refusal{
-      exit_failed, job_.message(), job_.hint(), {job_.errors().begin(), job_.errors().end()}};
+      exit_failed, ended.message(), ended.hint(), {ended.errors().begin(), ended.errors().end()}};
 }
 
 std::string finish_or_leave_job(Context& context, const WaitOptions& options, api::JobRow& job) {

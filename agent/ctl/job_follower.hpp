@@ -50,6 +50,9 @@ class JobFollower {
   std::optional<InterruptionNote> note_;  // None during a transfer, which ends with its client.
 };
 
+// Prints the warnings of a job that has ended, and throws its error.
+void require_success(Context& context, const api::JobRow& ended);
+
 // Updates the job once it has succeeded, unless --no-wait is given. Returns the line to print.
 [[nodiscard]] std::string finish_or_leave_job(Context& context, const WaitOptions& options,
                                               api::JobRow& job);

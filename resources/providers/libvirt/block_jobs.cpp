@@ -3,6 +3,7 @@
 #include <optional>
 #include <thread>
 
+#include "resources/backup/cancellation.hpp"
 #include "resources/providers/libvirt/backup/bitmaps.hpp"
 
 namespace cierzo::libvirt {
@@ -69,7 +70,7 @@ bool BlockJobs::cancel_backup(const InstanceName& name, const std::string& cause
 }
 
 void BlockJobs::try_to_abort_backup_for_replica(const DomainFound& domain) {
-  if (cancel_backup(domain.metadata->instance, "a change of the replica"))
+  if (cancel_backup(domain.metadata->instance, replica_change_cause))
     end_backup(domain.handle.get());
 }
 

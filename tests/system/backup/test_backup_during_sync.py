@@ -6,6 +6,7 @@ The tests share two hosts, a witness, one VM and one sync, and run in this order
 import json
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -51,6 +52,12 @@ def sync_job(vm):
     return next((job for job in monitor(vm, "query-jobs") if job["id"].startswith("cz-sync-")), None)
 
 
+def storing_job(cluster):
+    """The ID of the backup job that is storing the root disk, or None."""
+    return next((row["id"] for row in backups.jobs(cluster) if row["state"] == "running"
+                 and row["message"].startswith("storing the root disk") and row["done_bytes"] > 0), None)
+
+
 def assert_canceled_by_the_sync(cluster, job_id):
     row = backups.ended(cluster, job_id)
     assert row["state"] == "failed" and "a change of the replica" in row["message"], row
@@ -82,7 +89,8 @@ def test_a_comparison_begins_during_a_backup(cluster, vm):
 def sync_with_two_backups(cluster, vm):
     """One backup ends during the catch-up, and another would outlast it. The guest keeps writing.
 
-    Returns the ID of the first, and the records that were acknowledged before it began.
+    Returns the ID of the first, the records that were acknowledged before it began, and the future
+    result of the command that has made the second.
     """
     paused, pid = sync_job(vm), vm.pid()
     assert paused["status"] == "paused"
@@ -98,7 +106,10 @@ def sync_with_two_backups(cluster, vm):
             client.wait_for_writes()
         row = backups.ended(cluster, job_id)
         assert row["state"] == "succeeded", row
-        job_id = backups.begin(cluster, *SLOW, step="storing the root disk")
+        command = ThreadPoolExecutor().submit(backups.backup, cluster, *SLOW)
+        job_id = cluster.wait_until(lambda: storing_job(cluster), backups.SECONDS, "the backup stores data")
+        # The running job keeps its rate, and the next one is fast.
+        backups.add_repository(cluster, "slow", cluster.directory / "slow", "--rate", "1GiB/s")
         assert vm.disk()["state"] == "syncing"
         monitor(vm, "job-resume", id=paused["id"])
         replica = vm.wait_until_in_sync()
@@ -107,7 +118,13 @@ def sync_with_two_backups(cluster, vm):
     generation = int(replica.directory.suffix[1:])
     assert paused["id"].startswith(f"cz-sync-{generation:x}-"), "the sync has begun again"
     assert vm.pid() == pid
-    return {"backup": row["backup"], "records": before}
+    return {"backup": row["backup"], "records": before, "command": command}
+
+
+def test_agentctl_repeats_the_backup_that_the_sync_has_canceled(cluster, sync):
+    row = sync["command"].result()["job"]
+    assert row["state"] == "succeeded", row
+    assert [listed["id"] for listed in backups.listed(cluster, "--repo", "slow")] == [row["backup"]]
 
 
 @pytest.mark.usefixtures("sync")
