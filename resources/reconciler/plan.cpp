@@ -215,6 +215,7 @@ constexpr Step step_table[] = {
     {When::paused, [](Steps& x, auto& s) { return move_vm_without_space(x.ctx, x.evacuation, s); }},
     {When::paused, with_context<resume_vm>},
     {When::halted, with_context<remove_halted_vm>},
+    {When::running_on_host, with_context<stop_vm_on_dead_disk>},
     {When::running_on_host, with_context<reset_hung_guest>},
     // These steps move, restart or resize a running VM.
     {When::active_on_host,

@@ -69,7 +69,8 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
   if (ctx.cluster.releases.contains(s.name)) return "it was stateful until recently";
   if (find_sent_to<MigrateVm>(ctx, seen) || s.copies.left || seen.arrival != Arrival::no ||
-      !s.copies.arrivals.empty() || !s.copies.disks.empty() || !s.copies.live.empty() ||
+      !s.copies.arrivals.empty() || !s.copies.disks.empty() ||
+      std::ranges::any_of(s.copies.live, [&](const Observed* vm) { return vm != &seen; }) ||
       ctx.index.observed(s.name).size() > s.copies.tried.size() + 1)
     return "another host may have a copy of it";
   for (const HostView& host : ctx.cluster.hosts) {
@@ -79,7 +80,9 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
   }
   if (const RoleName* role = Dependencies(ctx).find_unready_dependency(s))
     return "it starts after the role " + role->value + ", which is not ready";
-  const HostView* next = place(placement_request(ctx, s), ctx.ledger()).host;
+  PlacementRequest request = placement_request(ctx, s);
+  request.avoid = seen.host;
+  const HostView* next = place(request, ctx.ledger()).host;
   if (!next) return "no other host has its image and room for it";
   if (next->disk_health.recovering || next->disk_health.failing)
     return "the disk of " + next->name + " has just failed too";
@@ -131,6 +134,23 @@ Decision fail_over_from_hung_disk(Context& ctx, const Subject& s) {
                      fault + ", and the VM cannot fail over: " + why);
   }
   return Decision::pass();
+}
+
+// The test write alone can fail for one bad sector, or in another storage class.
+bool has_dead_disk(const HostView& host, const Observed& seen) {
+  return host.disk_health.failing && !storage_traits(seen.disk).redundant &&
+         seen.outgoing_migration.failure.error.ends_with("failed: Input/output error");
+}
+
+Decision stop_vm_on_dead_disk(Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  const HostView& host = *ctx.index.host(vm.host);
+  if (!has_dead_disk(host, vm) || !may_restart_on_empty_disk(s.instance) ||
+      !why_not_fenced(ctx, s, vm).empty() || !reserve_replacement(ctx, s, vm).empty())
+    return Decision::pass();
+  // The guest could not shut down without its disk.
+  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation},
+                  "its disk on " + host.name + " returns I/O errors");
 }
 
 }  // namespace cierzo::reconciler

@@ -1,4 +1,4 @@
-// Fails an instance over from a host whose disk hangs. (rule 37: hung disks)
+// Fails an instance over from a host whose disk hangs or fails. (rule 37: hung disks)
 #pragma once
 #include "resources/reconciler/context.hpp"
 
@@ -8,5 +8,13 @@ namespace cierzo::reconciler {
 // records the promotion. promote_replica() continues from there, or start_vm() for a stateless VM.
 // This step comes before the wait for commands in flight, because those may hang with the disk.
 Decision fail_over_from_hung_disk(Context& ctx, const Subject& s);
+
+// True when the host's test writes keep failing, and the last live migration of this local disk has
+// ended with an I/O error too. (rule 37.9: failing disks)
+[[nodiscard]] bool has_dead_disk(const HostView& host, const Observed& seen);
+
+// Powers off a stateless VM with a dead disk if another host can replace it. start_vm() then gives
+// that disk up.
+Decision stop_vm_on_dead_disk(Context& ctx, const Subject& s);
 
 }  // namespace cierzo::reconciler

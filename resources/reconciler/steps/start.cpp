@@ -13,6 +13,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/replication/comparison.hpp"
+#include "resources/reconciler/replication/hung_disk.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/failover_delay.hpp"
@@ -42,9 +43,11 @@ bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
 bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   if (is_abandoned(ctx.disk_record(s), disk)) return true;
   if (is_being_rescued(ctx, s)) return false;
+  const HostView& host = *ctx.index.host(disk.host);
+  const bool is_unavailable = !own_class_problem(ctx, disk).empty() || has_dead_disk(host, disk);
   const bool cannot_start = is_unusable(ctx, s, disk) ||
-                            !requirement_problem(*ctx.index.host(disk.host), s.instance).empty() ||
-                            (s.instance.volumes.empty() && !own_class_problem(ctx, disk).empty());
+                            !requirement_problem(host, s.instance).empty() ||
+                            (s.instance.volumes.empty() && is_unavailable);
   return cannot_start && (disk.disk_unused || may_restart_on_empty_disk(s.instance));
 }
 
@@ -304,6 +307,7 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
     }
     if (const Reason lack = own_class_problem(ctx, *old_disk); !lack.empty())
       return "replaced because " + home.name + " " + lack.text;
+    if (has_dead_disk(home, *old_disk)) return "its disk on " + home.name + " returns I/O errors";
     return is_restart_policy_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);

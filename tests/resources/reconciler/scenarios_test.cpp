@@ -448,6 +448,8 @@ class Scenario {
         host.degraded.reset();
       else if (name == "latency")
         host.disk_health.latency_ms = static_cast<std::uint32_t>(std::stoul(value));
+      else if (name == "failing")
+        host.disk_health.failing = value == "yes";
       else if (name == "slow-class")
         host.disk_health.working_classes = {value == "other" ? "" : "other"};
       else if (name == "moves")
@@ -606,6 +608,10 @@ class Scenario {
       if (name == "run") {
         copy.presence = Presence::present;
         copy.run = runs.at(value);
+      } else if (name == "migration-error") {
+        copy.outgoing_migration.failure = {
+            2, cluster_.now,
+            value == "io" ? "migration of disk vda failed: Input/output error" : "timed out"};
       } else if (name == "link") {
         using Link = ReplicaLink::State;
         copy.primary.links.back().state = value == "copied" ? Link::copied : Link::failed;
