@@ -75,7 +75,7 @@ class Cluster:
     outside     the numbers of hosts that the other hosts' configurations omit
     witnesses   the numbers of the witnesses
     disk_space  gives each host's VM disks a tmpfs of this size, such as "512M"
-    loop_disks  gives each host's VM disks a file system that can hang; see hardware.py
+    loop_disks  gives each host's VM disks a file system that can hang: ext4, or "xfs". See hardware.py
     loop_state  with loop_disks, gives the rest of the state directory one too; see Host.power_loss
     state_disks "ext4" or "xfs" for each host, which gets 1 GiB of it for its state and disks
     links       the number of cluster links, 1 or 2. The configuration lists `listed_links` of them
@@ -125,7 +125,8 @@ class Cluster:
                     (host.directory / "state-drive").mkdir()
                     host.file_systems.append(LoopDisk(host.directory / "state-drive", disks.parent))
                 if loop_disks:
-                    host.loop_disk = LoopDisk(host.directory, disks)
+                    host.loop_disk = LoopDisk(host.directory, disks,
+                                              "xfs" if loop_disks == "xfs" else "ext4")
                 elif state_disks:
                     host.loop_disk = LoopDisk(host.directory, disks.parent,
                                               state_disks[host.number - 1], "1G")

@@ -1,4 +1,4 @@
-"""An ext4 or XFS file system on a loop device, which a test can freeze or crash.
+"""An ext4 or XFS file system on a loop device, which a test can freeze, crash or break.
 
 The kernel frees the device with its last mount, unless it is frozen. If a test is killed, the
 enclosure thaws it.
@@ -15,6 +15,7 @@ from .network import run
 SIZE = "32G"  # The file is sparse.
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # ioctl_xfs_goingdown(2), which ext4 has too.
+SECTOR = 512
 
 
 class LoopDisk:
@@ -42,6 +43,14 @@ class LoopDisk:
     def crash(self):
         """Ends all I/O at once, without writing the page cache or the journal."""
         fcntl.ioctl(self._root, SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+
+    def fail_drive(self):
+        """Makes the drive answer every read and write with EIO, for good. The caches stay."""
+        device = f"/dev/loop{os.minor(os.fstat(self._root).st_dev)}"
+        # A write between the two steps makes the file grow again.
+        while os.path.getsize(self._file) > SECTOR:
+            os.truncate(self._file, SECTOR)
+            run("/sbin/losetup", "--set-capacity", device)
 
     def reopen(self):
         """Mounts what had reached the drive before `crash`. Precondition: `close` was called since.
