@@ -34,7 +34,8 @@ ON_DEBIAN_13 = ("plain", "host/test_host.py", "manual/test_manual.py", *(f"syste
     "backup/test_backup_changes", "backup/test_backup_during_sync", "backup/test_incremental",
     "failover/test_standby", "fencing/test_guard", "guests/test_firmware_replicated", "guests/test_tuning",
     "migration/test_migration", "migration/test_migration_faults", "selftest/test_selftest",
-    "storage/test_closed_disk", "storage/test_incremental_resync", "storage/test_large_disk", "storage/test_rbd",
+    "storage/test_closed_disk", "storage/test_failed_disk",
+    "storage/test_incremental_resync", "storage/test_large_disk", "storage/test_rbd",
     "storage/test_replication", "storage/test_shared_block_device", "storage/test_snapshots")))
 
 # `code` is a production_digest(). Times are in UTC, and sort as text after "-", which means never.
