@@ -77,33 +77,44 @@ TEST(Lint, a_class_is_defined_in_one_source_file) {
 }
 
 TEST(LintRules, catch_violations) {
-  const auto one = [](const std::vector<std::string>& found) { return found.size() == 1; };
-  EXPECT_TRUE(
-      one(dependencies({"election/node.cpp", "#include \"resources/model/cluster_state.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies(
+  const auto has_one_violation = [](const std::vector<std::string>& found) {
+    return found.size() == 1;
+  };
+  EXPECT_TRUE(has_one_violation(
+      dependencies({"election/node.cpp", "#include \"resources/model/cluster_state.hpp\"\n"})));
+  EXPECT_TRUE(has_one_violation(dependencies(
       {"resources/reconciler/plan.cpp", "#include \"monitor/inventory/report.hpp\"\n"})));
+  EXPECT_TRUE(has_one_violation(
+      dependencies({"monitor/inventory/report.cpp", "#include \"election/node.hpp\"\n"})));
   EXPECT_TRUE(
-      one(dependencies({"monitor/inventory/report.cpp", "#include \"election/node.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"agent/worker/worker.cpp", "#include \"worker.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"agent/net/link.cpp", "#include \"agent/api/router.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"agent/images/a.cpp", "#include \"agent/ctl/output/a.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"agent/unlisted/a.cpp", ""})));
-  EXPECT_TRUE(one(gates({"agent/worker/worker.cpp", "#include <zmq.hpp>\n"})));
-  EXPECT_TRUE(one(gates({"agent/api/http/server.cpp", "#include \"agent/proto/peer.pb.h\"\n"})));
-  EXPECT_TRUE(one(gates({"resources/reconciler/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
+      has_one_violation(dependencies({"agent/worker/worker.cpp", "#include \"worker.hpp\"\n"})));
+  EXPECT_TRUE(has_one_violation(
+      dependencies({"agent/net/link.cpp", "#include \"agent/api/router.hpp\"\n"})));
+  EXPECT_TRUE(has_one_violation(
+      dependencies({"agent/images/a.cpp", "#include \"agent/ctl/output/a.hpp\"\n"})));
+  EXPECT_TRUE(has_one_violation(dependencies({"agent/unlisted/a.cpp", ""})));
+  EXPECT_TRUE(has_one_violation(gates({"agent/worker/worker.cpp", "#include <zmq.hpp>\n"})));
+  EXPECT_TRUE(has_one_violation(
+      gates({"agent/api/http/server.cpp", "#include \"agent/proto/peer.pb.h\"\n"})));
+  EXPECT_TRUE(has_one_violation(
+      gates({"resources/reconciler/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
+  EXPECT_TRUE(has_one_violation(
+      purity({"election/node.cpp", "const auto now = std::chrono::steady_clock::now();\n"})));
+  EXPECT_TRUE(has_one_violation(purity({"election/node.cpp", "auto now = std::time(nullptr);\n"})));
+  EXPECT_TRUE(has_one_violation(purity({"monitor/health/checks.cpp", "#include <mutex>\n"})));
+  EXPECT_TRUE(has_one_violation(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
   EXPECT_TRUE(
-      one(purity({"election/node.cpp", "const auto now = std::chrono::steady_clock::now();\n"})));
-  EXPECT_TRUE(one(purity({"election/node.cpp", "auto now = std::time(nullptr);\n"})));
-  EXPECT_TRUE(one(purity({"monitor/health/checks.cpp", "#include <mutex>\n"})));
-  EXPECT_TRUE(one(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
-  EXPECT_TRUE(one(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));
-  EXPECT_TRUE(one(form({"agent/a.cpp", std::string(101, 'x') + "\n"})));
-  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"(run({"qemu-img", "info", disk});)"})));
-  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"({"qemu-img", "-f", a, "-b", image};)"})));
-  EXPECT_TRUE(one(format_probes({"agent/a.cpp", R"(return magic == "QFI\xfb";)"})));
-  EXPECT_TRUE(one(form({"agent/a.cpp", "for (const Instance& one : all) start(one);\n"})));
-  EXPECT_TRUE(one(form({"agent/a.hpp", "int x;\n"})));
-  EXPECT_TRUE(one(form({"agent/a.cpp", "// TODO: more\n"})));
+      has_one_violation(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));
+  EXPECT_TRUE(has_one_violation(form({"agent/a.cpp", std::string(101, 'x') + "\n"})));
+  EXPECT_TRUE(
+      has_one_violation(format_probes({"agent/a.cpp", R"(run({"qemu-img", "info", disk});)"})));
+  EXPECT_TRUE(
+      has_one_violation(format_probes({"agent/a.cpp", R"({"qemu-img", "-f", a, "-b", image};)"})));
+  EXPECT_TRUE(has_one_violation(format_probes({"agent/a.cpp", R"(return magic == "QFI\xfb";)"})));
+  EXPECT_TRUE(
+      has_one_violation(form({"agent/a.cpp", "for (const Instance& one : all) start(one);\n"})));
+  EXPECT_TRUE(has_one_violation(form({"agent/a.hpp", "int x;\n"})));
+  EXPECT_TRUE(has_one_violation(form({"agent/a.cpp", "// TODO: more\n"})));
 }
 
 TEST(LintRules, accept_valid_code) {

@@ -187,8 +187,7 @@ void LeaseWatch::run() {
     check_new_leases();
     publish();
     for (auto& [tap, frame] : replies) tap->relay(std::move(frame));
-    // A guest can flood its interface with packets.
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));  // Limits the CPU time for those.
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));  // Caps a packet flood's CPU use.
   }
 }
 

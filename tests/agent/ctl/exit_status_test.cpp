@@ -77,8 +77,8 @@ TEST_F(Ctl, AConnectionLostAfterAChangeWasSentHasAnUnknownOutcome) {
 
 TEST_F(Ctl, TheLastAttemptWithoutALeaderWaitsForItsRefusal) {
   test::ApiServer leaderless([](const api::ApiRequest&, const api::Answer& answer) {
-    // An agent holds the request in case an election ends.
-    std::this_thread::sleep_for(std::chrono::milliseconds(1200));  // Longer than a final poll.
+    const std::chrono::milliseconds delay(1200);  // Longer than the client's final poll.
+    std::this_thread::sleep_for(delay);  // An agent holds the request in case an election ends.
     answer(api::failure(503, "no leader", ""));
   });
   std::stringstream streams;
