@@ -389,6 +389,7 @@ void describe(Table<HostInventory>& table) {
   table.add("foreign_vms", &HostInventory::foreign_vms, long_list);
   table.add("disk_facts", &HostInventory::disk_facts, long_list);
   table.add("unknown_files", &HostInventory::unknown_files, note);
+  table.add("unreadable_files", &HostInventory::unreadable_files, long_list);
   table.add("platform", &HostInventory::platform);
   table.add("vm_platforms", &HostInventory::vm_platforms);
   table.add("unsaved_variables", &HostInventory::unsaved_variables, long_text | long_list);

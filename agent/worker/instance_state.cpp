@@ -253,6 +253,8 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
     seen.incarnation = local_disk->last;
     seen.disk_unused = local_disk->unused;
     seen.disk_unfit = disk_unfit;
+    // The leader then neither uses nor removes the disk, and starts no VM in its place.
+    if (local_disk->is_unreadable) seen.presence = Presence::unknown;
   }
   if (!vm && last_on_shared_disk != Incarnation{}) {
     seen.incarnation = last_on_shared_disk;

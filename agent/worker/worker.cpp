@@ -529,7 +529,8 @@ void Worker::handle_poll_result(std::optional<HostPoll> poll, unsigned number) {
   // A poll can time out before the disk counts as stalled, and its error outlasts the stall.
   disks_unreadable_ = poll ? poll->disks_unreadable
                            : disk_.has_stalled_since(deps_.executor.now() - disk_probe_interval);
-  disk_.note_unreadable(poll && poll->disks_unreadable);
+  // A drive that has died may still list its files from the cache.
+  disk_.note_unreadable(poll && (poll->disks_unreadable || !poll->disks.unreadable_files.empty()));
   if (poll && poll->outcome.ok()) disk_.note_classes(poll->disks.classes);
   const Outcome timeout{FailureKind::timeout, disks_unreadable_ ? slow_disk_error : no_reply};
   note_poll_outcome(poll ? poll->outcome : timeout, number);
@@ -849,6 +850,7 @@ Report Worker::report() const {
   report.pool = poll.disks.pool;
   report.disk_facts = poll.disks.facts;
   report.unknown_files = poll.disks.unknown_files;
+  report.unreadable_files = poll.disks.unreadable_files;
   report.gateway = gateway_.report(config_.self);
   report.failovers = failovers_;
   // A new network is confirmed only once a poll has looked for its bridge.

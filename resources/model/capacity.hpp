@@ -41,7 +41,6 @@ struct HostCapacity {
     return name.empty() ? ClassCapacity{name, disk_total_bytes, disk_free_bytes}
                         : ClassCapacity{name};
   }
-  // True when the host may have replicas and retained disks that it does not report.
   [[nodiscard]] bool has_unavailable_class() const {
     return std::ranges::any_of(
         classes, [](const auto& storage_class) { return !storage_class.problem.empty(); });

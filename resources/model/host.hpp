@@ -102,7 +102,12 @@ struct HostInventory {
   std::map<InstanceName, DiskFacts> disk_facts{};  // Including the disks in the Ceph pool.
   // The first few disk files in its directories that Cierzo has not created. It leaves them alone.
   std::vector<std::string> unknown_files{};
+  UnreadableFiles unreadable_files{};
 
+  // True when the host may have replicas and retained disks that it does not report.
+  [[nodiscard]] bool may_have_unlisted_disks() const {
+    return capacity.has_unavailable_class() || !unreadable_files.empty();
+  }
   [[nodiscard]] bool supports(Capability capability) const {
     const auto found = capabilities.find(capability);
     return found != capabilities.end() && found->second.empty();

@@ -107,7 +107,8 @@ struct DiskUse {
   Incarnation last;     // Zero if it is unknown or the disk is unused.
   bool unused = false;  // No VM has run on the disk.
   std::string storage_class{};
-  int moved_percent = 0;  // The progress of a MoveDisk.
+  int moved_percent = 0;       // The progress of a MoveDisk.
+  bool is_unreadable = false;  // The owner file cannot be read, so the disk may be the newest.
   bool operator==(const DiskUse&) const = default;
 };
 

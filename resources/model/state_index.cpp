@@ -96,6 +96,10 @@ bool is_in_suspended_class(const HostView& host, const Observed& vm) {
          !host.capacity.space_of(vm.storage_class).problem.empty();
 }
 
+std::string describe_unreadable_file(const HostView& host, const InstanceName& name) {
+  return "its copy on " + host.name + " is unusable: " + host.unreadable_files.at(name);
+}
+
 std::string describe_suspension(const HostView& host, const Observed& vm) {
   return "storage class " + print_class(vm.storage_class) + " of host " + host.name + " hangs";
 }
@@ -363,6 +367,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
         (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
   } else if (is_in_suspended_class(*on, seen)) {
     copies.unknown = describe_suspension(*on, seen);
+  } else if (seen.presence == Presence::unknown && on->unreadable_files.contains(seen.name)) {
+    copies.unknown = describe_unreadable_file(*on, seen.name);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " cannot determine whether the VM is running";
   } else if (is_from_deleted_resource(instance, seen.incarnation) &&

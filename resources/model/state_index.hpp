@@ -108,6 +108,8 @@ class ObservedByName {
 // (rule 37.7: suspended storage classes)
 [[nodiscard]] bool is_in_suspended_class(const HostView& host, const Observed& vm);
 [[nodiscard]] std::string describe_suspension(const HostView& host, const Observed& vm);
+// Precondition: HostInventory::unreadable_files has the instance.
+[[nodiscard]] std::string describe_unreadable_file(const HostView& host, const InstanceName& name);
 
 // The index points into the cluster state, which must outlive it.
 class StateIndex {

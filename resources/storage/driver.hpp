@@ -44,6 +44,7 @@ struct DiskInventory {
   RetentionAges retention_ages{};  // From the last HostStorage::store_retention_ages().
   std::map<InstanceName, DiskFacts> facts{};
   std::vector<std::string> unknown_files{};  // As in HostInventory.
+  UnreadableFiles unreadable_files{};
 };
 
 // The details that a hypervisor needs to attach a VM's root disk and its volumes.

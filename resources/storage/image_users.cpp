@@ -40,7 +40,7 @@ std::set<std::string> find_image_users(const ClusterState& cluster, const std::s
     if (vm.is_in_rescue()) add_if(vm.spec.rescue_cd, "the rescue of " + vm.name.value);
   }
   for (const HostView& host : cluster.hosts) {
-    if ((!StateIndex::answers(host) && !host.added) || host.capacity.has_unavailable_class())
+    if ((!StateIndex::answers(host) && !host.added) || host.may_have_unlisted_disks())
       users.insert(
           host.name + " may need it, and " +
           (host.state == HostState::online ? "does not report all its disks" : "is offline"));

@@ -267,7 +267,8 @@ void DiskRecords::end_finished_steps(DiskRecord& record) const {
           cluster_.failure_of(record.instance, record.restore_host, MoveDisk{{}, record.restore});
     const bool failed = host == nullptr || host->state == HostState::lost ||
                         (failure && failure->count >= restore_attempts);
-    const bool done = answers(host) && !find_retained(host, record.restore);
+    const bool done = answers(host) && !find_retained(host, record.restore) &&
+                      !host->unreadable_files.contains(record.instance);
     if (failed || (done && !index_.in_flight(record.instance))) {
       record.restore.clear();
       record.restore_host = no_host;
@@ -290,7 +291,7 @@ DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
   record.restore_host = no_host;
   const auto is_unreachable = [&](HostId id) {
     const HostView* host = index_.host(id);
-    return host != nullptr && (!answers(host) || host->capacity.has_unavailable_class());
+    return host != nullptr && (!answers(host) || host->may_have_unlisted_disks());
   };
   const auto reports = index_.observed(record.instance);
   const bool exists = std::any_of(reports.begin(), reports.end(), [](const Observed* seen) {
@@ -433,6 +434,11 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
     const HostedReplica* replica = find_complete_replica(index, instance.name);
     if (replica && copies.live.empty() && copies.disks.empty()) {
       return AwaitedDisk{"no online host has its disk", replica->host->id};
+    }
+    for (const HostView& host : cluster.hosts) {
+      if (host.unreadable_files.contains(instance.name) && copies.live.empty() &&
+          copies.disks.empty())
+        return AwaitedDisk{describe_unreadable_file(host, instance.name), host.id};
     }
     // The instance may have run without a record, if the cluster was recovered from an older
     // catalog.

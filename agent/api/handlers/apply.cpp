@@ -369,7 +369,7 @@ struct Admission {
                       std::back_inserter(undo_changes));
     if (!cluster.may_be_newer_than_catalog(name) || !can_undo_deletion(after)) return;
     for (const HostView& host : cluster.hosts) {
-      if (host.inventory_known && !host.capacity.has_unavailable_class()) continue;
+      if (host.inventory_known && !host.may_have_unlisted_disks()) continue;
       made.warnings.push_back(host.name + " has not reported all of its disks, so " + name.value +
                               " does not get those disks there that the recovered catalog lacks");
     }

@@ -229,6 +229,13 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
     add_reason(row, api::HostReason::storage_unavailable,
                "its storage class " + shown.name() + " is unavailable: " + storage_class.problem);
   }
+  if (const UnreadableFiles& files = report->unreadable_files; !files.empty()) {
+    const std::string more = std::to_string(files.size() - 1);
+    add_reason(row, api::HostReason::storage_unavailable,
+               "a copy of the disk of " + files.begin()->first.value +
+                   (files.size() > 1 ? " (and of " + more + " more)" : "") + " is unusable: " +
+                   files.begin()->second + "; see \"Unreadable files\" in docs/troubleshooting.md");
+  }
   row.set_cpus_total(report->capacity.cpus_total);
   row.set_cpus_free(report->capacity.cpus_free);
   return row;

@@ -48,7 +48,7 @@ bool may_have_unlisted_snapshots(const ClusterState& cluster, HostId host) {
   if (view == nullptr) return false;
   const PoolAccess pool = view->pool.access;
   // After a boot, a host reports its disks without their snapshots until libvirtd answers.
-  return !StateIndex::answers(*view) || view->capacity.has_unavailable_class() ||
+  return !StateIndex::answers(*view) || view->may_have_unlisted_disks() ||
          (pool != PoolAccess::none && pool != PoolAccess::usable);
 }
 

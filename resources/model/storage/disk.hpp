@@ -69,6 +69,11 @@ struct DiskFacts {
   bool operator==(const DiskFacts&) const = default;
 };
 
+// Maps an instance to the error of one of the small files that describe its disk, replicas,
+// retained disks or standby on a host. Such a replica or retained disk is not listed, but it is not
+// missing.
+using UnreadableFiles = std::map<InstanceName, std::string>;
+
 // What a running VM has open, but would not find at its next start.
 struct LostFiles {
   // Maps the path of each writable disk that was deleted, moved or replaced to the link below /proc

@@ -112,7 +112,7 @@ const HostView* find_silent_holder(const StateIndex& index, const DiskRecord& re
                                    const HostedDisk* found) {
   for (const HostId id : {record.next_host, found ? found->host->id : record.host}) {
     const HostView* host = index.host(id);
-    if (host && (!StateIndex::answers(*host) || (!found && host->capacity.has_unavailable_class())))
+    if (host && (!StateIndex::answers(*host) || (!found && host->may_have_unlisted_disks())))
       return host;
   }
   return nullptr;
@@ -191,7 +191,7 @@ bool may_have_remains(const ClusterState& cluster, const Deletion& deletion) {
     const auto is_unclaimed = [&](const InstanceName& name) {
       return vms.contains(name) && !cluster.disk_records.contains(name);
     };
-    return !StateIndex::answers(host) || host.capacity.has_unavailable_class() ||
+    return !StateIndex::answers(host) || host.may_have_unlisted_disks() ||
            std::ranges::any_of(host.replicas, is_left) ||
            std::ranges::any_of(host.pool.disks, is_unclaimed);
   };

@@ -76,6 +76,11 @@ Decision inspect_replica(Context& ctx, const Subject& s) {
                          ", which has its replica, or run: agentctl host confirm-lost " +
                          host->name);
   }
+  if (!hosted && disk.disk_unfit && host && StateIndex::answers(*host) &&
+      host->unreadable_files.contains(s.name)) {
+    return ctx.block(s.name, ReasonCode::disk_unavailable,
+                     disk.start.error + ", and " + describe_unreadable_file(*host, s.name));
+  }
   if (!hosted) return await_replica_host(ctx, s, host);
   if (disk.disk_unfit && hosted->host->maintenance && hosted->replica->samples.empty()) {
     return ctx.block(s.name, ReasonCode::disk_unavailable,

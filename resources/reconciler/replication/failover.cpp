@@ -146,6 +146,7 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
     return seen->host == record.host && seen->disk_unfit;
   };
   if (!can_return && std::ranges::any_of(s.copies.disks, is_unfit)) return false;
+  if (!can_return && host->unreadable_files.contains(s.name)) return false;
   return can_return || std::ranges::none_of(host->replicas, [&](const Replica& replica) {
            return replica.instance == s.name && replica.generation == record.replication.promoted;
          });

@@ -48,7 +48,7 @@ bool has_lost_replicas(const HostView& host) {
 }
 
 bool has_listed_all_replicas(const HostView& host) {
-  return StateIndex::answers(host) && !host.capacity.has_unavailable_class();
+  return StateIndex::answers(host) && !host.may_have_unlisted_disks();
 }
 
 bool lacks_current_copies(const ReplicationRecord& record, const Instance& instance) {
@@ -238,6 +238,8 @@ std::string why_replica_is_gone(const Context& ctx, const InstanceName& name,
   if (has_lost_replicas(*host))
     return "its replica is on " + host->name + ", which is " + describe_loss(*host);
   const bool missing = StateIndex::answers(*host) && !find_replica(ctx.index, name, replica);
+  if (missing && host->unreadable_files.contains(name))
+    return describe_unreadable_file(*host, name);
   return missing ? "its replica is missing on " + host->name : "";
 }
 
@@ -485,7 +487,8 @@ void Redundancy::drop_surplus(const Subject& s) {
       const HostView& newest = *ctx_.index.host(record.replicas.back().host);
       if (!replaced)
         drop_recorded_replica(s, newest.id);
-      else if (replaced->inventory_known && StateIndex::answers(newest))
+      else if (replaced->inventory_known && StateIndex::answers(newest) &&
+               !newest.unreadable_files.contains(s.name))
         drop_recorded_replica(s, replaced->id);
     }
   }

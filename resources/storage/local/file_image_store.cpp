@@ -116,7 +116,10 @@ std::string find_file_user(const Disks& disks, const std::string& path, const st
   for (const auto& [name, use] : disks.overlays()) {
     if (needs_image_file(disks.overlay_path(name), path)) return "the disk of " + name.value;
   }
-  for (const RetainedDisk& disk : disks.retention().list()) {
+  UnreadableFiles unreadable;
+  const std::vector<RetainedDisk> retained = disks.retention().list(&unreadable);
+  if (!unreadable.empty()) refuse(unreadable.begin()->second);  // That disk may need the file.
+  for (const RetainedDisk& disk : retained) {
     if (needs_image_file(disks.retention().disk_path(disk.instance, disk.id), path))
       return "the retained disk " + disk.id + " of " + disk.instance.value;
   }

@@ -47,13 +47,13 @@ class LocalStorage : public StorageDriver {
     // The problems come first, because a class that is mounted meanwhile would look empty.
     disks_.classes().notice_mounts();
     const auto problems = disks_.classes().problems();
-    disks.overlays.merge(disks_.overlays());
+    disks.overlays.merge(disks_.overlays(&disks.unreadable_files));
     for (const auto& overlay : disks.overlays) {
       const InstanceName& name = overlay.first;
       DiskFacts& facts = disks.facts[name] = {.stateful = true};  // Until the owner file is read.
       (void)guarded([&] { facts = {disks_.size(name), disks_.owner_of(name).stateful}; });
     }
-    const auto retained = disks_.retention().list();
+    const auto retained = disks_.retention().list(&disks.unreadable_files);
     disks.retained.insert(disks.retained.end(), retained.begin(), retained.end());
     for (const auto& [name, problem] : problems) {
       disks.classes[name] = problem.empty() ? ClassUsage{space_in(disks_.classes().directory(name)),
@@ -125,6 +125,7 @@ class LocalStorage : public StorageDriver {
 
   void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override {
     (void)disks_.classes().directory(disks_.classes().locate(name));  // Refuses a shared one.
+    (void)disks_.owner_of(name);  // Refuses a disk that may be newer than the leader knows.
     require_no_writer(disks_.files(name));
     if (disposal == Disposal::erase) return disks_.remove(name);
     disks_.retain(name, disposal == Disposal::retain_stateful, reason);

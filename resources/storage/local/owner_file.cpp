@@ -112,9 +112,11 @@ std::vector<std::string> list_unowned_disks(const std::string& directory) {
     // An external snapshot begins with the name of its disk. A removal deletes the owner file last.
     // A standby's disk is here until its VM has opened it.
     const std::string instance = name.substr(0, name.find('.'));
-    if (!path_exists(directory + "/" + instance + ".owner") &&
-        !path_exists(directory + "/standbys/" + instance) && path_exists(file))
-      found.push_back(file);
+    (void)guarded([&] {  // An owner file that cannot be examined is not missing.
+      if (!path_exists(directory + "/" + instance + ".owner") &&
+          !path_exists(directory + "/standbys/" + instance) && path_exists(file))
+        found.push_back(file);
+    });
   }
   std::ranges::sort(found);
   found.resize(std::min(found.size(), listed_max));

@@ -5,9 +5,12 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "resources/common/ids.hpp"
+#include "resources/model/storage/disk.hpp"
+#include "resources/os/error.hpp"
 #include "resources/os/host_info.hpp"
 
 namespace cierzo {
@@ -46,6 +49,15 @@ struct DiskOwner {
 // durable.
 [[nodiscard]] DiskOwner read_owner(const std::string& path);
 void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner);
+
+// Calls `read` for one entry of a list, so that an unreadable file does not fail the whole list.
+// Returns false if the call fails, and adds its error to `unreadable` unless that is null.
+template <class Call>
+bool try_read_entry(const InstanceName& instance, UnreadableFiles* unreadable, Call read) {
+  const Outcome outcome = guarded(std::move(read));
+  if (!outcome.ok() && unreadable) unreadable->emplace(instance, outcome.text);
+  return outcome.ok();
+}
 
 // Returns the paths of the first few disk files in the directory that have no owner file, sorted.
 [[nodiscard]] std::vector<std::string> list_unowned_disks(const std::string& directory);

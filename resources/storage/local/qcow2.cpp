@@ -231,22 +231,27 @@ void Disks::clear_unfinished() const {
     (void)guarded(std::bind_front(set_qemu_directory_mode, directory));
     DiskMover(*this).clear_unfinished(directory);
     for (const InstanceName& name : instances_in(directory, owner_suffix)) {
-      if (classes_.locate(name) != storage_class) continue;
-      const std::string path = overlay_path(name);
-      // Even the removal of a missing file waits for a file system that hangs.
-      // (rule 37.8: agent restart on hung disks)
-      if (const std::string draft = path + std::string(unfinished_suffix); fs::exists(draft, error))
-        fs::remove(draft, error);
-      if (path_exists(path)) {
-        retention_.unlink_volumes_in_use(name, volumes(name));
-      } else if (!is_deleted_but_open(path) &&
-                 (!is_disk_of_qemu_process(path) ||
-                  path_exists(StandbyDisks(*this).disk_path(name))) &&
-                 guarded([&] { require_no_writer(volumes(name)); }).ok()) {
-        clear_volumes(name);
-        remove(name);
-      }
-      update_note(name);
+      const Outcome cleared = guarded([&, &wanted = storage_class] {
+        if (classes_.locate(name) != wanted) return;
+        const std::string path = overlay_path(name);
+        // Even the removal of a missing file waits for a file system that hangs.
+        // (rule 37.8: agent restart on hung disks)
+        if (const std::string draft = path + std::string(unfinished_suffix);
+            fs::exists(draft, error))
+          fs::remove(draft, error);
+        if (path_exists(path)) {
+          retention_.unlink_volumes_in_use(name, volumes(name));
+        } else if (!is_deleted_but_open(path) &&
+                   (!is_disk_of_qemu_process(path) ||
+                    path_exists(StandbyDisks(*this).disk_path(name))) &&
+                   guarded([&] { require_no_writer(volumes(name)); }).ok()) {
+          clear_volumes(name);
+          remove(name);
+        }
+        update_note(name);
+      });
+      // overlays() reports a disk whose owner file cannot be read.
+      if (!cleared.ok() && guarded([&] { (void)owner_of(name); }).ok()) throw Refused{cleared};
     }
     const StandbyDisks standbys(*this);
     for (const fs::path& standby : list_directory(directory + "/standbys")) {
@@ -326,7 +331,7 @@ Image Disks::find(const std::string& name, const std::string& format) const {
   return image;
 }
 
-std::map<InstanceName, DiskUse> Disks::overlays() const {
+std::map<InstanceName, DiskUse> Disks::overlays(UnreadableFiles* unreadable) const {
   clear_unfinished();
   const ClassDirectories available = classes_.available();
   std::map<InstanceName, DiskUse> noted = classes_.notes(), found;
@@ -334,11 +339,17 @@ std::map<InstanceName, DiskUse> Disks::overlays() const {
     for (const InstanceName& name : instances_in(directory, owner_suffix)) noted[name];
   }
   for (const auto& [name, note] : noted) {
-    if (!available.contains(classes_.locate(name))) {
+    bool is_available = false;
+    std::optional<DiskUse> use;
+    const bool is_readable = try_read_entry(name, unreadable, [&, &instance = name] {
+      is_available = available.contains(classes_.locate(instance));
+      if (is_available) use = use_of(instance);
+    });
+    if (!is_readable || !is_available) {
       found[name] = note;
+      found[name].is_unreadable = !is_readable;
       continue;
     }
-    const std::optional<DiskUse> use = use_of(name);
     if (use != note) update_note(name);
     if (!use || !path_exists(overlay_path(name))) continue;
     found[name] = *use;
@@ -513,6 +524,9 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   }
   const StartPlan plan = plan_start(describe(name), start, image.path);
   require_ok(plan.refusal);
+  // A retained disk that the plan has not seen may be the one to continue on.
+  if (plan.root != StartPlan::Root::keep || !plan.resumed.empty())
+    retention_.require_readable(name);
   if (plan.root == StartPlan::Root::create) {
     make_root_disk(start, plan, image, sample);
   } else if (plan.root == StartPlan::Root::keep) {
@@ -807,8 +821,10 @@ void Disks::set_root_size_reserved(const InstanceName& name, bool is_promised) c
 std::uint64_t Disks::promised_bytes(const std::string& storage_class) const {
   std::uint64_t bytes = 0;
   for (const InstanceName& name : instances_in(classes_.directory(storage_class), owner_suffix)) {
-    if (classes_.locate(name) != storage_class) continue;
-    bytes += measure_space_use(owner_of(name), files(name)).promised;
+    (void)guarded([&] {  // overlays() reports an unreadable owner file.
+      if (classes_.locate(name) != storage_class) return;
+      bytes += measure_space_use(owner_of(name), files(name)).promised;
+    });
   }
   return bytes;
 }

@@ -50,8 +50,10 @@ class Disks {
   // Like find(), for the shared disk that an instance is about to write to. It records the format.
   [[nodiscard]] Image find_shared(const Instance& instance) const;
 
-  // Lists all overlays or throws, because a disk that is not listed counts as missing.
-  [[nodiscard]] std::map<InstanceName, DiskUse> overlays() const;
+  // Lists all overlays or throws, because a disk that is not listed counts as missing. An
+  // overlay whose owner file cannot be read is listed as such, and added to `unreadable`.
+  [[nodiscard]] std::map<InstanceName, DiskUse> overlays(
+      UnreadableFiles* unreadable = nullptr) const;
   [[nodiscard]] std::string overlay_path(const InstanceName& name) const;
   // Maps the name of each volume that the instance has here to its file,
   // DISKS/INSTANCE.volumes/VOLUME.qcow2.

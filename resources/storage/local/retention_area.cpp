@@ -59,6 +59,15 @@ void move_durably(const fs::path& from, const fs::path& to) {
 // The file name of the disk's base image, for a disk whose owner file is missing or incomplete.
 std::string base_image_of(const fs::path& disk) { return fs::path(backing_file(disk)).filename(); }
 
+// Every owner file beside a retained disk was written with the time of retention.
+DiskOwner read_retained_owner(const fs::path& directory) {
+  const std::string path = directory / owner_file;
+  if (!path_exists(path)) return {};
+  DiskOwner owner = read_owner(path);
+  if (owner.retained_at == 0 && path_exists(directory / disk_file)) refuse(path + " is damaged");
+  return owner;
+}
+
 }  // namespace
 
 std::int64_t retention_clock() {
@@ -66,12 +75,15 @@ std::int64_t retention_clock() {
   return std::chrono::duration_cast<std::chrono::seconds>(now).count();
 }
 
-std::vector<RetainedDisk> RetentionArea::list() const {
+std::vector<RetainedDisk> RetentionArea::list(UnreadableFiles* unreadable) const {
   std::vector<RetainedDisk> disks;
   std::set<fs::path> listed;  // An interrupted move can leave a disk in two classes.
   for (const fs::path& directory : disk_directories(classes_.list("retained"))) {
     // The owner is read first: it is written before the disk comes, and deleted after it goes.
-    const DiskOwner owner = read_owner(directory / owner_file);
+    DiskOwner owner;
+    if (!try_read_entry({directory.stem()}, unreadable,
+                        [&] { owner = read_retained_owner(directory); }))
+      continue;
     struct stat status {};
     if (owner.retained_at == 0 || ::stat((directory / disk_file).c_str(), &status) != 0) continue;
     if (!listed.insert(directory.filename()).second) continue;
@@ -100,6 +112,12 @@ std::vector<RetainedDisk> RetentionArea::list() const {
     return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);
   });
   return disks;
+}
+
+void RetentionArea::require_readable(const InstanceName& instance) const {
+  UnreadableFiles unreadable;
+  (void)list(&unreadable);
+  if (unreadable.contains(instance)) refuse(unreadable.at(instance));
 }
 
 RetentionAges RetentionArea::ages() const {

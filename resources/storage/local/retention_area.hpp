@@ -31,8 +31,11 @@ class RetentionArea {
   // `classes` must outlive this object. Only the available ones are used.
   explicit RetentionArea(const StorageClasses& classes) : classes_(classes) {}
 
-  // Ordered by the time of retention, the oldest first.
-  [[nodiscard]] std::vector<RetainedDisk> list() const;
+  // Ordered by the time of retention, the oldest first. A disk whose owner file cannot be read is
+  // left out, and added to `unreadable`.
+  [[nodiscard]] std::vector<RetainedDisk> list(UnreadableFiles* unreadable = nullptr) const;
+  // Refuses if list() leaves out a disk of the instance.
+  void require_readable(const InstanceName& instance) const;
 
   // Returns what store_ages() has written, as far as it can be read.
   [[nodiscard]] RetentionAges ages() const;

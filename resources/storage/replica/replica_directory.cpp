@@ -56,14 +56,16 @@ std::string ReplicaDirectory::changes_path(const std::string& volume) const {
 std::optional<ReplicaMarker> ReplicaDirectory::marker() const {
   const std::string name = path + marker_file;
   std::ifstream in(name);
-  if (!in && errno != ENOENT && errno != ENOTDIR) refuse_errno(name);
+  if (!in && (errno == ENOENT || errno == ENOTDIR)) return std::nullopt;
+  if (!in) refuse_errno(name);
   ReplicaMarker read;
   unsigned method = 0;
   in >> read.resource >> read.port >> read.reserved_bytes >> method >> read.base >> read.reverts >>
       read.unverified >> read.complete;
   if (in.bad()) refuse("cannot read " + name);
+  if (!in) refuse(name + " is damaged");  // store() never leaves a part of a marker.
   read.method = std::min(static_cast<SyncMethod>(method & 3), SyncMethod::comparison);
-  return in ? std::optional(read) : std::nullopt;
+  return read;
 }
 
 void ReplicaDirectory::store(const ReplicaMarker& marker) const {

@@ -115,12 +115,14 @@ std::uint64_t rounded_allocation(const VolumePaths& files) {
 void measure_replicas(SpaceReading& reading) {
   for (const fs::path& path : list_directory(reading.directory + "/replicas")) {
     const ReplicaDirectory replica{path};
-    const auto marker = replica.marker();
-    if (!marker || generation_in(path) == 0 || !is_nbd_server_running(path)) continue;
-    const SpaceUse use = space_use_of(replica, *marker);
-    reading.promised += use.promised;
-    if (marker->complete || use.promised == 0)
-      reading.excess[{{path.stem()}, generation_in(path)}] = use.excess;
+    (void)guarded([&] {  // list() reports an unreadable replica.
+      const auto marker = replica.marker();
+      if (!marker || generation_in(path) == 0 || !is_nbd_server_running(path)) return;
+      const SpaceUse use = space_use_of(replica, *marker);
+      reading.promised += use.promised;
+      if (marker->complete || use.promised == 0)
+        reading.excess[{{path.stem()}, generation_in(path)}] = use.excess;
+    });
   }
 }
 
@@ -155,58 +157,67 @@ std::vector<ReplicaDirectory> ReplicaStore::directories_of(const InstanceName& n
   return found;
 }
 
-std::vector<Replica> ReplicaStore::list(ClassUsages& usage) const {
+// Returns none for the remains of an interrupted step. `until` ends the wait for note_progress().
+std::optional<Replica> ReplicaStore::describe(const fs::path& path, ClassUsages& usage,
+                                              std::chrono::steady_clock::time_point until) const {
+  const ReplicaDirectory directory{path};
+  Replica replica;
+  replica.instance = {path.stem()};
+  replica.generation = generation_in(path);
+  replica.storage_class = disks_.classes().class_of(path);
+  // A preparation stores the port before it ends, so it is looked at first.
+  std::unique_lock lock(mutex_);
+  if (const auto found = preparations_.find(replica.instance);
+      found != preparations_.end() && found->second.generation == replica.generation &&
+      !found->second.task->outcome()) {
+    const TaskControl::Progress hashing = found->second.task->progress();
+    replica.preparing = true;
+    replica.hashing_bytes = hashing.bytes;
+    replica.hashed = hashing.done / allocation_step * allocation_step;
+  }
+  replica.digested_for = replica.generation;
+  if (const auto found = digests_.find(path); found != digests_.end()) {
+    const std::optional<Outcome> outcome = found->second.task->outcome();
+    replica.digested_for = outcome && !outcome->ok() ? 0 : found->second.generation;
+    replica.digesting = !outcome;
+  }
+  std::pair<std::string, DiskSamples> taken;
+  if (const auto found = samples_.find(path); found != samples_.end()) taken = found->second;
+  lock.unlock();
+  if (!taken.first.empty() && taken.first == directory.identity()) replica.samples = taken.second;
+  // The leader repeats `confirm` or `revert` until the log is gone, which is their last change.
+  const bool has_undo_log = UndoLog{directory}.exists();
+  const auto marker = directory.marker();
+  if (!marker) return std::nullopt;
+  frozen_.check(path, FrozenServers::Clock::now());
+  const NamedLock no_close(listing_lock_name(directory));
+  const bool serves = marker->port != 0 && is_nbd_server_running(path);
+  if (serves && marker->complete) (void)guarded([&] { note_progress_until(directory, until); });
+  replica.resource = {marker->resource};
+  replica.disk_id = copy_in(replica.instance, directory).disk_id;
+  replica.complete = marker->complete && !has_undo_log;
+  replica.bytes = rounded_allocation(directory.files());
+  replica.port = serves ? marker->port : 0;
+  replica.key = serves && !marker->complete ? nbd_server_key(path) : "";
+  replica.method = marker->method;
+  replica.base = marker->base;
+  replica.reverts = marker->reverts || has_undo_log;
+  replica.unverified = marker->unverified;
+  if (serves && !marker->complete) replica.history = directory.history();
+  if (!serves || !marker->complete) replica.digested_for = 0;
+  if (serves || replica.preparing)
+    usage[replica.storage_class].promised_bytes += space_use_of(directory, *marker).promised;
+  return replica;
+}
+
+std::vector<Replica> ReplicaStore::list(ClassUsages& usage, UnreadableFiles* unreadable) const {
   std::vector<Replica> replicas;
   const auto until = std::chrono::steady_clock::now() + progress_wait_limit;
   for (const fs::path& path : disks_.classes().list("replicas")) {
-    const ReplicaDirectory directory{path};
-    Replica replica;
-    replica.instance = {path.stem()};
-    replica.generation = generation_in(path);
-    replica.storage_class = disks_.classes().class_of(path);
-    // A preparation stores the port before it ends, so it is looked at first.
-    std::unique_lock lock(mutex_);
-    if (const auto found = preparations_.find(replica.instance);
-        found != preparations_.end() && found->second.generation == replica.generation &&
-        !found->second.task->outcome()) {
-      const TaskControl::Progress hashing = found->second.task->progress();
-      replica.preparing = true;
-      replica.hashing_bytes = hashing.bytes;
-      replica.hashed = hashing.done / allocation_step * allocation_step;
-    }
-    replica.digested_for = replica.generation;
-    if (const auto found = digests_.find(path); found != digests_.end()) {
-      const std::optional<Outcome> outcome = found->second.task->outcome();
-      replica.digested_for = outcome && !outcome->ok() ? 0 : found->second.generation;
-      replica.digesting = !outcome;
-    }
-    std::pair<std::string, DiskSamples> taken;
-    if (const auto found = samples_.find(path); found != samples_.end()) taken = found->second;
-    lock.unlock();
-    if (!taken.first.empty() && taken.first == directory.identity()) replica.samples = taken.second;
-    // The leader repeats `confirm` or `revert` until the log is gone, which is their last change.
-    const bool has_undo_log = UndoLog{directory}.exists();
-    const auto marker = directory.marker();
-    if (!marker || replica.generation == 0) continue;
-    frozen_.check(path, FrozenServers::Clock::now());
-    const NamedLock no_close(listing_lock_name(directory));
-    const bool serves = marker->port != 0 && is_nbd_server_running(path);
-    if (serves && marker->complete) (void)guarded([&] { note_progress_until(directory, until); });
-    replica.resource = {marker->resource};
-    replica.disk_id = copy_in(replica.instance, directory).disk_id;
-    replica.complete = marker->complete && !has_undo_log;
-    replica.bytes = rounded_allocation(directory.files());
-    replica.port = serves ? marker->port : 0;
-    replica.key = serves && !marker->complete ? nbd_server_key(path) : "";
-    replica.method = marker->method;
-    replica.base = marker->base;
-    replica.reverts = marker->reverts || has_undo_log;
-    replica.unverified = marker->unverified;
-    if (serves && !marker->complete) replica.history = directory.history();
-    if (!serves || !marker->complete) replica.digested_for = 0;
-    if (serves || replica.preparing)
-      usage[replica.storage_class].promised_bytes += space_use_of(directory, *marker).promised;
-    replicas.push_back(std::move(replica));
+    if (generation_in(path) == 0) continue;
+    try_read_entry({path.stem()}, unreadable, [&] {
+      if (auto replica = describe(path, usage, until)) replicas.push_back(std::move(*replica));
+    });
   }
   std::ranges::sort(replicas, {}, [](const Replica& listed) {
     return std::tie(listed.instance, listed.generation);

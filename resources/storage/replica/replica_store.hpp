@@ -4,6 +4,7 @@
 #pragma once
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -30,8 +31,10 @@ class ReplicaStore {
   ReplicaStore(const Disks& disks, NbdListener listener, std::uint64_t hash_rate = 0);
 
   // Lists the replicas by instance and generation. Adds the space that is set aside for them but
-  // not yet allocated to `usage`. It also ends frozen servers (FrozenServers).
-  [[nodiscard]] std::vector<Replica> list(ClassUsages& usage) const;
+  // not yet allocated to `usage`. It also ends frozen servers (FrozenServers). A replica whose
+  // marker or owner file cannot be read is left out, and added to `unreadable`.
+  [[nodiscard]] std::vector<Replica> list(ClassUsages& usage,
+                                          UnreadableFiles* unreadable = nullptr) const;
 
   // Creates a replica, from an earlier copy if there is one, and starts its server. For a
   // comparison, a thread does that once it has hashed the files. Does nothing if that generation
@@ -86,6 +89,9 @@ class ReplicaStore {
     std::optional<std::chrono::steady_clock::time_point> failed_at{};
   };
 
+  [[nodiscard]] std::optional<Replica> describe(const std::filesystem::path& path,
+                                                ClassUsages& usage,
+                                                std::chrono::steady_clock::time_point until) const;
   [[nodiscard]] std::vector<ReplicaDirectory> directories_of(const InstanceName& name) const;
   [[nodiscard]] std::string root_for(const Replicate& step) const;
   [[nodiscard]] ReplicaDirectory directory_for(const InstanceName& name,

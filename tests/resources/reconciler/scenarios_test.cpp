@@ -484,6 +484,8 @@ class Scenario {
         host.replicas.at(0).bytes = std::stoull(value) << 30;
       else if (name == "replicas")
         host.replicas.clear();
+      else if (name == "unreadable")
+        host.unreadable_files = {{{value}, "cannot read its file"}};
       else if (name == "unavailable-class")
         host.capacity.classes = {{.name = value, .problem = value == "no" ? "" : "is not mounted"}};
       else if (name == "reserved")

@@ -15,13 +15,15 @@ SpaceReading measure_class(const Disks& disks, const std::string& storage_class,
   SpaceReading reading{directory};
   for (const std::filesystem::path& file : list_directory(directory)) {
     const InstanceName name{file.stem()};
-    // The leader cancels a live migration whose disk no longer fits.
-    if (file.extension() != ".owner" || disks.classes().locate(name) != storage_class ||
-        disks.has_incoming_migration(name))
-      continue;
-    const SpaceUse use = measure_space_use(read_owner(file), disks.files(name));
-    reading.promised += use.promised;
-    reading.excess[{name}] = use.excess;
+    (void)guarded([&] {  // The poll reports an unreadable owner file.
+      // The leader cancels a live migration whose disk no longer fits.
+      if (file.extension() != ".owner" || disks.classes().locate(name) != storage_class ||
+          disks.has_incoming_migration(name))
+        return;
+      const SpaceUse use = measure_space_use(read_owner(file), disks.files(name));
+      reading.promised += use.promised;
+      reading.excess[{name}] = use.excess;
+    });
   }
   measure_replicas(reading);
   reading.spare = spare_bytes(disks.retention().list(), storage_class);

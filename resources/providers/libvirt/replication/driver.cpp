@@ -653,7 +653,7 @@ PrimaryState LibvirtReplication::describe(const Known& known) {
 }
 
 LibvirtReplication::PolledFiles LibvirtReplication::read_files(HostPoll& poll) {
-  poll.host.replicas = replicas_.list(poll.disks.classes);
+  poll.host.replicas = replicas_.list(poll.disks.classes, &poll.disks.unreadable_files);
   (void)guarded([&] {
     for (const auto& [name, directory] : disks_.classes().available())
       expire_saved_blocks(directory, std::filesystem::file_time_type::clock::now());
@@ -673,7 +673,8 @@ LibvirtReplication::PolledFiles LibvirtReplication::read_files(HostPoll& poll) {
 void LibvirtReplication::fill(HostPoll& poll, const PolledFiles& files, Clock::time_point began) {
   std::set<std::uint16_t> ports;
   for (const Replica& replica : poll.host.replicas) ports.insert(replica.port);
-  firewall_.set_live_replica_ports(ports, began);
+  // The server of a replica that cannot be listed still needs the rule that protects its port.
+  if (poll.disks.unreadable_files.empty()) firewall_.set_live_replica_ports(ports, began);
   poll.host.capabilities[Capability::replication] =
       poll.has_processes ? nbd_server_problem() : "libvirt's test driver does not support it";
   const std::lock_guard lock(mutex_);

@@ -182,7 +182,7 @@ void Standbys::announce(const DomainFound& domain) {
 
 void Standbys::fill(HostPoll& poll, const std::vector<DomainRow>& rows) {
   std::map<InstanceName, Standby> found;
-  for (const auto& [name, incarnation] : disks_.list())
+  for (const auto& [name, incarnation] : disks_.list(&poll.disks.unreadable_files))
     found[name] = {.instance = name, .incarnation = incarnation, .error = "its VM has ended"};
   for (const DomainRow& row : rows) {
     if (!is_standby(row.metadata)) continue;

@@ -20,10 +20,13 @@ DiskOwner StandbyDisks::owner_of(const InstanceName& name) const {
   return read_owner(directory(name) + "/owner");
 }
 
-std::map<InstanceName, Incarnation> StandbyDisks::list() const {
+std::map<InstanceName, Incarnation> StandbyDisks::list(UnreadableFiles* unreadable) const {
   std::map<InstanceName, Incarnation> found;
-  for (const std::filesystem::path& path : disks_.classes().list("standbys"))
-    found[{path.filename()}] = read_owner(path / "owner").last;
+  for (const std::filesystem::path& path : disks_.classes().list("standbys")) {
+    const InstanceName name{path.filename()};
+    Incarnation& last = found[name];
+    try_read_entry(name, unreadable, [&] { last = read_owner(path / "owner").last; });
+  }
   return found;
 }
 
@@ -69,6 +72,7 @@ void StandbyDisks::remove(const InstanceName& name) const {
 
 void StandbyDisks::undo_takeover(const InstanceName& name, const std::string& disk_id) const {
   if (disks_.disk_id(name) == disk_id) return;
+  disks_.retention().require_readable(name);
   const std::vector<RetainedDisk> retained = disks_.retention().list();
   for (auto disk = retained.rbegin(); disk != retained.rend(); ++disk) {
     if (disk->instance != name || !disk->partial || !disk->only_volumes.empty()) continue;

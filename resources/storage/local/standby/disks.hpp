@@ -31,7 +31,8 @@ class StandbyDisks {
   void undo_takeover(const InstanceName& name, const std::string& disk_id) const;
 
   // Returns the incarnation of each standby that has a directory. It is zero if it is unknown.
-  [[nodiscard]] std::map<InstanceName, Incarnation> list() const;
+  [[nodiscard]] std::map<InstanceName, Incarnation> list(
+      UnreadableFiles* unreadable = nullptr) const;
   // The hypervisor's driver may keep further files in this directory.
   [[nodiscard]] std::string directory(const InstanceName& name) const;
   // The file exists from the end of create() until Disks::prepare() takes it.

@@ -11,6 +11,7 @@
 
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/storage/local/local_storage.hpp"
 #include "tests/resources/storage/local/test_disks.hpp"
 
 namespace cierzo::qcow2_test {
@@ -188,6 +189,42 @@ TEST_F(DisksTest, an_unreadable_directory_is_an_error) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, incarnation_);
   fs::rename(directory_ / "state/disks", directory_ / "elsewhere");
   EXPECT_THROW((void)disks_->overlays(), Refused);
+}
+
+TEST_F(DisksTest, ADiskWithAnUnreadableOwnerFileIsListedAndNotReplaced) {
+  const auto image = disks_->find("a.qcow2");
+  const InstanceName other{"web-server-2"};
+  disks_->prepare(name_, image, false, incarnation_);
+  disks_->prepare(other, image, false, incarnation_);
+  const std::string owner = directory_ / "state/disks/web-server-1.owner";
+  fs::remove(owner);
+  fs::create_symlink(owner, owner);  // Unlike a lack of permissions, a loop also stops root.
+  const Disks restarted(directory_ / "images", directory_ / "state");
+  LocalStorage storage(restarted, {});
+  DiskInventory inventory;
+  storage.list(inventory);
+  EXPECT_TRUE(inventory.overlays.at(name_).is_unreadable);
+  EXPECT_FALSE(inventory.overlays.at(other).is_unreadable);
+  EXPECT_NE(inventory.unreadable_files.at(name_).find(owner), std::string::npos);
+  EXPECT_THROW(disks_->prepare(name_, image, true, incarnation_), Refused);
+  EXPECT_THROW(storage.remove(name_, Disposal::erase, {}), Refused);
+  EXPECT_TRUE(fs::exists(disks_->overlay_path(name_)));
+}
+
+TEST_F(DisksTest, ARetainedDiskWithADamagedOwnerFileIsReportedAndNotReplaced) {
+  const auto image = disks_->find("a.qcow2");
+  disks_->prepare(name_, image, false, incarnation_);
+  disks_->note_use(name_, incarnation_);
+  disks_->retain(name_, true, {"a test"});
+  const RetentionArea& retention = disks_->retention();
+  const fs::path disk = retention.disk_path(name_, retention.list().at(0).id);
+  const std::string owner = disk.parent_path() / "owner";
+  std::ofstream(owner) << "garbage";
+  UnreadableFiles unreadable;
+  EXPECT_TRUE(retention.list(&unreadable).empty());
+  EXPECT_EQ(unreadable, (UnreadableFiles{{name_, owner + " is damaged"}}));
+  EXPECT_THROW(disks_->prepare(name_, image, false, incarnation_), Refused);
+  EXPECT_NO_THROW(disks_->prepare({"web-server-2"}, image, false, incarnation_));
 }
 
 // If an instance has disks on two hosts, the disk that a later incarnation wrote to is newer.

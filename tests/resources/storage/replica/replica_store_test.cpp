@@ -171,17 +171,25 @@ TEST_F(ReplicaStoreTest, TheServerBypassesThePageCacheEvenAfterItHasReopenedADis
       << nodes;  // The root and the volume.
 }
 
-TEST_F(ReplicaStoreTest, AReplicaWhoseMarkerCannotBeOpenedIsNeitherMissingNorDeleted) {
+TEST_F(ReplicaStoreTest, AReplicaWhoseMarkerCannotBeReadIsNeitherMissingNorDeleted) {
   make_closed_replica();
   const std::string marker = store_->directory_of(name_, 2).path + "/replica";
   const std::string saved = directory_ / "marker";
   fs::rename(marker, saved);
   fs::create_symlink(marker, marker);  // Unlike a lack of permissions, a loop also stops root.
-  EXPECT_THROW((void)list(), Refused);
-  EXPECT_THROW(store_->serve(name_, serving(3)), Refused);
-  ASSERT_TRUE(path_exists(volume_of(2)));
+  const auto expect_unreadable = [&] {
+    ClassUsages usage;
+    UnreadableFiles unreadable;
+    EXPECT_TRUE(store_->list(usage, &unreadable).empty());
+    EXPECT_TRUE(unreadable[name_].starts_with(marker)) << unreadable[name_];
+    EXPECT_THROW(store_->serve(name_, serving(3)), Refused);
+    EXPECT_TRUE(path_exists(volume_of(2)));
+    fs::remove(marker);
+  };
+  expect_unreadable();
+  write_whole_file(marker, "garbage");
+  expect_unreadable();
 
-  fs::remove(marker);
   write_whole_file(fs::path(marker).parent_path().parent_path() / "stray.1", "");
   EXPECT_TRUE(list().empty());
   fs::rename(saved, marker);
