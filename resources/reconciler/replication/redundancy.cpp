@@ -47,8 +47,9 @@ bool has_lost_replicas(const HostView& host) {
   return host.state == HostState::lost && !host.serves_replicas;
 }
 
-bool has_listed_all_replicas(const HostView& host) {
-  return StateIndex::answers(host) && !host.may_have_unlisted_disks();
+bool has_listed_all_replicas(const HostView& host, const InstanceName& name) {
+  return StateIndex::answers(host) && !host.capacity.has_unavailable_class() &&
+         !host.unreadable_files.contains(name);
 }
 
 bool lacks_current_copies(const ReplicationRecord& record, const Instance& instance) {
@@ -194,8 +195,8 @@ std::string why_replica_is_lost(const Context& ctx, const Subject& s,
   if (found && found->replica->outgrown && vm.run == RunState::running && !may_be_exiting)
     return "it needs more space than " + host->name + " has left for it";
   // The link does not fail while the guest is idle, or while the server has the deleted files open.
-  if (replica.in_sync && !found && has_listed_all_replicas(*host) && vm.run == RunState::running &&
-      !may_be_exiting && vm.lost_files.disks.empty())
+  if (replica.in_sync && !found && has_listed_all_replicas(*host, s.name) &&
+      vm.run == RunState::running && !may_be_exiting && vm.lost_files.disks.empty())
     return "its files are missing on " + host->name;
   if (replica.in_sync) return link || vm.primary.unknown ? "" : "the VM is not attached to it";
   if (const Failure* failure = find_repeated_failure(ctx, s, host->id)) return failure->error;

@@ -715,6 +715,8 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   if (restore_shared_disk(retention_, name, restore.id)) return;
   clear_unfinished();
   const DiskSet wanted = describe_retained(name, restore.id);
+  // Volumes alone may get an empty root disk, but not while the real one may be retained here.
+  if (wanted.root.empty()) retention_.require_readable(name);
   if (path_exists(wanted.base))
     check_image(name, retention_.owner(name, restore.id), wanted.base,
                 fingerprint_image(wanted.base));

@@ -264,8 +264,10 @@ std::optional<EarlierCopy> ReplicaStore::find_copy(const InstanceName& name,
     return replica.marker() ? std::optional(copy_in(name, replica)) : std::nullopt;
   }
   for (const ReplicaDirectory& replica : directories_of(name)) {
-    if (replica.marker().value_or(ReplicaMarker{}).complete)
-      copies.push_back(copy_in(name, replica));
+    (void)guarded([&] {  // An unreadable replica is of no use.
+      if (replica.marker().value_or(ReplicaMarker{}).complete)
+        copies.push_back(copy_in(name, replica));
+    });
   }
   const RetentionArea& retention = disks_.retention();
   const std::vector<RetainedDisk> retained = retention.list();
@@ -422,7 +424,9 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   refuse_after_failure(name);
   make_private_directory(root_for(step));
   for (const ReplicaDirectory& other : directories_of(name)) {
-    if (!other.marker()) other.remove();
+    bool is_unfinished = false;  // An unreadable replica stays, and does not prevent a new one.
+    (void)guarded([&] { is_unfinished = !other.marker(); });
+    if (is_unfinished) other.remove();
   }
   const Image image = disks_.find(step.image);
   (void)make_owner(name, step, image);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fstream>
 
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
@@ -219,6 +220,20 @@ TEST_F(LocalVolumes, a_removed_volume_is_retained_and_can_be_restored_alone) {
   EXPECT_EQ(disks_->disk_id(name_), root_disk);
   EXPECT_EQ(restore(retained().at(0).id), "");
   EXPECT_TRUE(holds(2));
+}
+
+TEST_F(LocalVolumes, a_restored_volume_gets_no_empty_root_disk_while_the_real_one_is_unreadable) {
+  boot_and_write(1);
+  instance_.volumes.clear();
+  EXPECT_EQ(boot(), "");
+  const std::string volume = retained().at(0).id;
+  disks_->retain(name_, true, {"scaled in"});
+  for (const RetainedDisk& disk : retained()) {
+    const fs::path file = disks_->retention().disk_path(name_, disk.id);
+    if (disk.id != volume) std::ofstream(file.parent_path() / "owner") << "garbage";
+  }
+  EXPECT_TRUE(restore(volume).ends_with("/owner is damaged"));
+  EXPECT_FALSE(fs::exists(disks_->overlay_path(name_)));
 }
 
 TEST_F(LocalVolumes, a_lost_volume_is_not_replaced_by_an_empty_one) {

@@ -182,8 +182,9 @@ TEST_F(ReplicaStoreTest, AReplicaWhoseMarkerCannotBeReadIsNeitherMissingNorDelet
     UnreadableFiles unreadable;
     EXPECT_TRUE(store_->list(usage, &unreadable).empty());
     EXPECT_TRUE(unreadable[name_].starts_with(marker)) << unreadable[name_];
-    EXPECT_THROW(store_->serve(name_, serving(3)), Refused);
+    EXPECT_NO_THROW(store_->serve(name_, serving(3)));
     EXPECT_TRUE(path_exists(volume_of(2)));
+    store_->erase(name_, 3);
     fs::remove(marker);
   };
   expect_unreadable();
