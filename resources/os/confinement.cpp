@@ -44,6 +44,11 @@ mkdir $root/scratch
 mount -n -t tmpfs -o nosuid,nodev,size=128m scratch $root/scratch
 )sh";
 
+// libext2fs starts a thread for each CPU that glibc finds here, and fails if it cannot.
+constexpr const char* single_cpu_script = R"sh(cpus=$root/sys/devices/system/cpu
+(umask 022; mkdir -p $cpus; echo 0 >$cpus/possible; echo 0 >$cpus/online)
+)sh";
+
 bool sees_host(Confinement::Kind kind) {
   return kind == Confinement::Kind::reader || kind == Confinement::Kind::client;
 }
@@ -64,6 +69,7 @@ std::string root_script(const Confinement& confinement, uid_t user) {
     script += "read -r self rest </proc/self/stat\nshow /proc/$self/fd /dev/fd ro\n";
   if (confinement.kind == Confinement::Kind::server) script += "show /dev/null /dev/null ro\n";
   if (confinement.kind == Confinement::Kind::emulator) script += emulator_root_script;
+  if (confinement.kind == Confinement::Kind::single_thread_parser) script += single_cpu_script;
   return script;
 }
 

@@ -78,6 +78,16 @@ TEST_F(GuestDisk, AChangeThatIsOnlyInTheJournalCounts) {
   EXPECT_EQ(extract("/etc/motd"), (Files{{"", "new\n"}}));
 }
 
+// On a host with several CPUs, libext2fs reads the bitmaps of so many block groups in threads.
+// e2fsck needs them to free a file that was deleted while it was open.
+TEST_F(GuestDisk, AFileSystemOfOrdinarySizeIsRead) {
+  shell(R"sh(echo gone >tree/open; mkfs.ext4 -q -d tree disk 10G
+             inode=$(debugfs -R 'stat /open' disk | sed -n 's/^Inode: \([0-9]*\).*/\1/p')
+             printf 'unlink /open\nsif <%s> links_count 0\nssv last_orphan %s\n' $inode $inode |
+               debugfs -w -f - disk)sh");
+  EXPECT_EQ(extract("/etc/motd"), (Files{{"", "old\n"}}));
+}
+
 TEST_F(GuestDisk, ThePathChoosesThePartition) {
   shell(R"sh(truncate -s 16M disk
              entry() { printf "\0\0\0\0\203\0\0\0\0$1\0\0\0\40\0\0"; }  # Of 4 MiB.
@@ -161,7 +171,8 @@ TEST_F(GuestDisk, AProgramHasNoPrivilegesAndSeesNothingOfTheHost) {
     return program.finish() == 0 ? output : "failed";
   };
   EXPECT_EQ(output_of({"id", "-u"}), "65533 ");
-  EXPECT_EQ(output_of({"ls", "/"}), "bin disk lib lib64 sbin usr ");
+  EXPECT_EQ(output_of({"ls", "/"}), "bin disk lib lib64 sbin sys usr ");
+  EXPECT_EQ(output_of({"grep", "-rh", "", "/sys"}), "0 0 ") << "only the pretended single CPU";
   EXPECT_EQ(output_of({"touch", "/file"}), "failed");
   EXPECT_EQ(output_of({"sh", "-c", "/bin/true; /bin/true"}), "failed");
 }
