@@ -108,7 +108,8 @@ class NewVmDrafter {
       }
     }
     return "no available host has the image " + manifests::shown({image}) + "; " +
-           manifests::did_you_mean(image, known, advice);
+           manifests::did_you_mean(has_image(image + ".qcow2") ? image + ".qcow2" : image, known,
+                                   advice);
   }
 
   void choose_images() {

@@ -1,6 +1,7 @@
 // POST /v1/instances: its defaults, its choice of an address, and its errors.
 #include <gtest/gtest.h>
 
+#include "resources/schema/new_vm/free_addresses.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 #include "tests/support/source_path.hpp"
 
@@ -83,6 +84,25 @@ TEST_F(NewVmTest, ConcurrentRequestsGetDifferentAddressesUntilTheRangeIsFull) {
   executor_.run_until([&] { return given.size() == 4; }, 10s);
   EXPECT_EQ(given, (std::multiset<std::string>{"10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.7"}));
   EXPECT_EQ(refused_field(""), "ip");
+}
+
+TEST_F(NewVmTest, TheAddressOfADeletedResourceIsGivenAwayLast) {
+  ClusterState cluster;
+  cluster.deletions.push_back(
+      std::make_shared<Deletion>(Deletion{plain("old", "10.0.0.4").resources.at(0)}));
+  EXPECT_EQ(free_addresses(addresses_.networks[0], addresses_, cluster),
+            (std::vector<std::string>{"10.0.0.5", "10.0.0.6", "10.0.0.7", "10.0.0.4"}));
+}
+
+TEST_F(NewVmTest, AnImageWithoutItsSuffixGetsASuggestion) {
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.lease_epoch = 1;
+  report.images = {{"mini.qcow2", "a"}};
+  leader_->handle_report(report);
+  const std::string refusal = ask("POST", "/v1/instances", body("'image': 'mini'"), 10s)->body;
+  EXPECT_NE(refusal.find("did you mean 'mini.qcow2'?"), std::string::npos) << refusal;
 }
 
 TEST_F(NewVmTest, AnExistingResourceIsNeverChanged) {
