@@ -137,8 +137,9 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
   if (!usage.disks.empty()) {
     result.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
                             manifests::join(usage.disks, ", "));
-    result.next = "bring the host back, or give up the data first: agentctl disk abandon " +
-                  *usage.disks.begin();
+    const std::string& first = *usage.disks.begin();
+    result.next = "bring the host back, restore a backup (agentctl backup restore " + first +
+                  "), or give up the data first: agentctl disk abandon " + first;
   }
   if (usage.instances.empty()) return;
   const std::string names = manifests::join(usage.instances, ", ");

@@ -57,6 +57,8 @@ int run_set_settings(Context& context, const SettingOptions& options) {
   if (options.dry_run) return print_answer(context, plan, show_plan(plan));
   auto [answer, goals] = store_planned(context, options, plan, "POST",
                                        resource_path(named.resource) + "/settings", request);
+  // The protection changes no VM, and is removed just when a VM is down and needs a restore.
+  if (request.values_size() == 1 && request.values().contains("protected")) goals.clear();
   return finish_change(context, options, std::move(answer), goals, true);
 }
 

@@ -27,6 +27,7 @@ def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
 
         follow("../getting-started", "Back up the VM")
         wiki.write("unsaved")
+        cluster.agentctl(survivor, "set", "wiki", "protected=true")
         dead.power_cut()
         cluster.wait_until(lambda: host_states().get(dead.name) == "lost", 30, f"{dead.name} is lost")
 
@@ -34,6 +35,9 @@ def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
         follow("dead-host", "3. Confirm the loss")
         refused = samples.expect_failure(cluster, survivor, "host", "remove", dead.name, "--yes")
         assert "may have the only disks" in refused.errors and not wiki.hosts()
+        for advice in (refused.errors, wiki.row()["reason"]):
+            assert advice.index("agentctl backup restore wiki-vm-1") < advice.index("agentctl disk abandon")
+        cluster.agentctl(survivor, "set", "wiki", "protected=false")
         follow("dead-host", "Restore a backup")
         assert wiki.read() == "saved"
         follow("dead-host", "The host is gone for good")

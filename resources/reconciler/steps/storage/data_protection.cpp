@@ -34,16 +34,19 @@ std::string replica_advice(const Context& ctx, const Subject& s) {
 std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId host) {
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
-  if (record.state == ReplicationState::in_sync)
-    return ", or give up the data: " + abandon + replica;
+  // The planner does not know the backups, and a resource without a schedule may have some too.
+  const std::string restore = "agentctl backup restore " + s.name.value;
+  const std::string restore_or_abandon =
+      ", restore a backup (" + restore + "), or give up the data: " + abandon;
+  if (record.state == ReplicationState::in_sync) return restore_or_abandon + replica;
   const Observed* older = s.copies.disks.empty() ? nullptr : s.copies.disks.front();
   const FormerCopy* copy = older ? find_by(record.former, &FormerCopy::host, older->host) : nullptr;
   if (copy && copy->is_disk && copy->host != host) {
     return ", or continue on its former disk on " + ctx.index.host_name(copy->host) +
            " and lose the writes since it left that host: " + abandon + replica;
   }
-  return (replica.empty() ? ", or give up the data: " : replica + ". To give up the data: ") +
-         abandon;
+  if (replica.empty()) return restore_or_abandon;
+  return replica + ". To restore a backup: " + restore + ". To give up the data: " + abandon;
 }
 
 // Ends the VM in whatever state it is, and keeps its disk.
