@@ -83,7 +83,10 @@ class Internet:
             self.checksum = hashlib.file_digest(file, "sha512").hexdigest()
         self.publish_checksum(self.checksum)
 
-        certificate, key = str(self.directory / "tls.pem"), str(self.directory / "tls.key")
+        # A download runs as a user who cannot enter the scratch directory.
+        self._certificate = tempfile.NamedTemporaryFile(dir="/tmp", prefix="cierzo-", suffix=".pem")
+        certificate, key = self._certificate.name, str(self.directory / "tls.key")
+        os.chmod(certificate, 0o644)
         run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={PUBLISHER}",
             "-addext", f"subjectAltName=DNS:{PUBLISHER}", "-out", certificate, "-keyout", key)
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -104,6 +107,7 @@ class Internet:
 
     def __exit__(self, *_):
         self._environment.stop()
+        self._certificate.close()
         for server in self._servers:
             server.shutdown()
             server.server_close()
