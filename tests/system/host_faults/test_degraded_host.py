@@ -10,12 +10,15 @@ ADDRESS = "10.77.9.1"
 
 
 def test_a_leader_with_a_slow_disk_is_named_and_relieved():
-    with cluster_with_webhook(images=recorder_images(), loop_disks=True) as (cluster, url, titles):
+    with cluster_with_webhook(images=recorder_images(), loop_disks=True,
+                              settings="bandwidth_limit: 2 MiB/s") as (cluster, url, titles):
         samples.apply(cluster, cluster.leader(), recorder_manifest("safe", ADDRESS, stateful=True))
         safe = Instance(cluster, "safe-vm-1")
         with RecordWriter(cluster, ADDRESS) as writer:
             writer.wait_for_writes()
             slow, pid = safe.wait_until_in_sync().host, safe.pid()
+            # The replica is dropped only during its successor's sync, which would otherwise be one step.
+            safe.write_ballast(40)
             cluster.make_leader(slow)
             cluster.agentctl(slow, "notify", "add", "hook", url, "--after", "5s")
             with hardware.slow_disk(cluster, slow):
