@@ -196,7 +196,7 @@ def _add_devices_while_it_is_stopped(page, vm):
     page.choose(**{"interfaces.1.network": "cluster"})
     page.confirm()
     page.shows(HARDWARE, "256 MiB", "2 vCPUs", "Disk files", "Interface 2")
-    page.begin("start_vm")
+    page.begin("start")
     page.confirm()
     _wait_until_protected(page, vm)
     vm.shell("grep /srv/files /proc/mounts && test -e /sys/class/net/eth1")
