@@ -264,9 +264,8 @@ void add_voter_warnings(MemberChange& result) {
     result.warnings.push_back(std::to_string(voters) +
                               " voters slow down every write; use at most 7");
   if (const std::string zone = find_zone_with_quorum(result.members); !zone.empty())
-    result.warnings.push_back("the loss of zone " + zone +
-                              " would end the quorum; spread the voters over three zones with: "
-                              "agentctl host set HOST --voter yes|no");
+    result.warnings.push_back("the loss of zone " + zone + " would end the quorum; " +
+                              three_zones_advice);
 }
 
 }  // namespace

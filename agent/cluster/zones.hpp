@@ -18,6 +18,11 @@ namespace cierzo {
 // hosts does not count.
 [[nodiscard]] std::string find_zone_with_quorum(const std::vector<election::Member>& members);
 
+// What to do about such a zone.
+inline constexpr const char* three_zones_advice =
+    "spread the voters over three zones. Add a host or a witness if there are fewer zones, and "
+    "choose the voters with: agentctl host set HOST --voter yes|no";
+
 // Returns the one of the `waiting` members whose zone has the fewest voters. There must be one.
 [[nodiscard]] HostId choose_voter(const std::vector<election::Member>& members,
                                   const std::set<HostId>& waiting);

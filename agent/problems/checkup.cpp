@@ -96,7 +96,7 @@ void check_zones(const Checkup& checkup, const Findings& found) {
   }
   if (const std::string zone = find_zone_with_quorum(members); !zone.empty()) {
     found.add(Severity::warning, {}, "the loss of zone " + zone + " would end the quorum",
-              "spread the voters over three zones with: agentctl host set HOST --voter yes|no");
+              three_zones_advice);
   }
 }
 
