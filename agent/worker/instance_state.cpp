@@ -128,7 +128,7 @@ void LocalInstance::forget_disk_failures() {
   restarts.clear();
   resets = early_ends = 0;
   start = hangs = Failure{};
-  disk_unfit = crashed = false;
+  disk_unfit = had_io_error = crashed = false;
 }
 
 // The planner backs off after failed starts. The first early end is not counted, so that a VM that
@@ -247,6 +247,7 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
   if (hangs.count > 0) seen.hangs = aged(hangs);
   seen.forced_off = forced_off && !vm;
   seen.crashed = crashed && !vm;
+  seen.had_io_error = had_io_error && disk_failing;
   seen.since = now - (guest_monitor ? std::max(since, guest_monitor->answers_since()) : since);
   seen.presence = vm ? Presence::present : Presence::absent;
   if (!vm && local_disk) {

@@ -63,6 +63,8 @@ struct LocalInstance {
   std::optional<Incarnation> last_exited;  // The last VM whose process was seen to end.
   std::optional<DiskUse> local_disk;       // The instance's disk on this host, if it has one.
   bool disk_unfit = false;                 // The last start found the disk damaged or outdated.
+  bool had_io_error = false;               // As `vm->had_io_error`, but it outlasts the VM.
+  bool disk_failing = false;               // The storage class of its local disk fails writes.
   bool disk_stalled = false;               // The storage of its disks, local or shared, hangs.
   int polls_without_disk = 0;  // Consecutive polls that found the VM, but not its managed disk.
   bool unarrived = false;      // A disk was prepared for an incoming VM that has not arrived.

@@ -625,6 +625,7 @@ void Worker::update_vms_from_poll(const HostPoll& poll) {
       const bool is_shared = storage_traits(metadata.disk).survives_host_loss;
       local.last_on_shared_disk = is_shared ? metadata.incarnation : Incarnation{};
       local.shared_disk = metadata.disk;
+      local.had_io_error = found->second->had_io_error;
     } else if (now - local.since > shared_disk_report_time) {
       local.last_on_shared_disk = {};
     }
@@ -734,6 +735,7 @@ void Worker::report_soon() {
     for (auto& [name, local] : locals_) {
       local.disk_stalled = disk_.health().stalled || disk_.is_suspended(local.local_disk) ||
                            (local.vm && storage_.has_stalled_external_disk(local.vm->metadata));
+      local.disk_failing = local.local_disk && disk_.is_failing(local.local_disk->storage_class);
       local.note_health();
       local.expire_hang_count(last_report_at_);
       if (local.guest_monitor && (disk_.has_stalled_since(last_report_at_) ||

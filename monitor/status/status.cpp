@@ -17,6 +17,7 @@
 #include "resources/reconciler/instances/growth.hpp"
 #include "resources/reconciler/instances/rescue.hpp"
 #include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/replication/hung_disk.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -271,6 +272,9 @@ class Reporter {
                {ReasonCode::link_down, "its network is disconnected, and no health checks run"});
       }
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
+      if (const HostView* host = index_.host(copy->host);
+          host && reconciler::has_dead_disk(*host, *copy))
+        add_dead_disk(*host, status);
       if (copy->left_frozen && !stop) add_frozen_guest(status);
     }
     if (copy) status.rescue_cd = copy->spec.rescue_cd;
@@ -363,6 +367,14 @@ class Reporter {
     if (fault.empty()) return;
     status.health = Health::failing;
     Reason reason{ReasonCode::network_fault, std::move(fault)};
+    append(reason, status.reason);
+    status.reason = std::move(reason);
+  }
+
+  static void add_dead_disk(const HostView& host, InstanceStatus& status) {
+    status.health = Health::failing;
+    Reason reason{ReasonCode::disk_unavailable, reconciler::describe_dead_disk(host)};
+    if (status.reason.text.find(reason.text) != std::string::npos) return;
     append(reason, status.reason);
     status.reason = std::move(reason);
   }

@@ -178,6 +178,9 @@ struct Observed {
   // The VM's hypervisor process does not respond, and waits neither for a disk nor for a snapshot.
   bool process_hangs = false;
   bool disk_closed = false;  // The VM's hypervisor process has said that it has given up a disk.
+  // The storage class of its local disk fails the test writes, and a read or write of the VM, or of
+  // the last one on that disk, has failed too. The host forgets the latter when its agent restarts.
+  bool had_io_error = false;
   LostFiles lost_files{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }

@@ -51,6 +51,7 @@ struct PolledVm {
   std::map<std::string, std::chrono::nanoseconds> cpu_waits{};
   bool process_hangs = false;  // Observed::process_hangs
   DiskAccess disk_access = DiskAccess::open;
+  bool had_io_error = false;  // A read or write has failed, and not for lack of space.
   LostFiles lost_files{};
   // Set if the VM is Observed::left_frozen: its GuestActivity::disk_writes when that began.
   std::optional<std::uint64_t> writes_when_left_frozen{};

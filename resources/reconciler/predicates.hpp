@@ -17,7 +17,7 @@ namespace cierzo {
 }
 
 // True when the instance's disk on the host has more than its image could replace. No automatic
-// action gives such a disk up while its host answers, even if the instance is stateless.
+// action stops a VM in order to give such a disk up, even if the instance is stateless.
 [[nodiscard]] bool has_volumes_or_snapshots(const HostView& host, const Instance& instance);
 
 // True when the instance can start on any eligible host after the loss of its own, because its disk

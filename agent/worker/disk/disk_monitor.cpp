@@ -31,6 +31,10 @@ bool DiskMonitor::is_hung(const std::string& storage_class) const {
   return watched_.contains(storage_class) && watched_.at(storage_class).health.hung;
 }
 
+bool DiskMonitor::is_failing(const std::string& storage_class) const {
+  return watched_.contains(storage_class) && watched_.at(storage_class).health.failing;
+}
+
 void DiskMonitor::update_class_health(Watched& watched, std::vector<DiskReading> readings,
                                       bool counts_in_health) {
   watched.missed_readings = readings.empty() ? watched.missed_readings + 1 : 0;

@@ -30,6 +30,7 @@ class DiskMonitor {
   [[nodiscard]] const DiskHealth& health() const { return health_; }
   [[nodiscard]] bool is_stalled(const std::string& storage_class) const;
   [[nodiscard]] bool is_hung(const std::string& storage_class) const;
+  [[nodiscard]] bool is_failing(const std::string& storage_class) const;
   // True if the probe has seen a write take a second or more, at any moment from one second before
   // `time` until now. The disk may be faulty or only busy.
   [[nodiscard]] bool has_stalled_since(Time time) const { return delayed_until_ > time; }

@@ -191,6 +191,7 @@ HostPoll LibvirtCompute::poll() {
                             row.plugs});
         poll.vms.back().interfaces = std::move(interfaces[row.metadata->instance]);
         poll.vms.back().disk_access = disk_access_.state(row.name);
+        poll.vms.back().had_io_error = disk_access_.had_io_error(row.name);
         poll.vms.back().writes_when_left_frozen = hypervisor_.frozen_guests.find(row.name);
         if (!row.hangs || has_blocked_thread(poll.vms.back().process.pid, 0)) continue;
         (void)try_storage([&] {

@@ -94,7 +94,7 @@ void free_errors(void* opaque) { delete static_cast<SharedErrors*>(opaque); }
 void on_disk_error(virConnectPtr, virDomainPtr domain, const char* event, long long, unsigned,
                    const char* details, void* opaque) {
   OwnDiskErrors& errors = **static_cast<SharedErrors*>(opaque);
-  errors.note_error(virDomainGetName(domain));
+  errors.note_error(virDomainGetName(domain), event, details != nullptr ? details : "");
   if (details != nullptr && std::string_view(event) == "QUORUM_REPORT_BAD")
     errors.take_event(virDomainGetName(domain), details, OwnDiskErrors::Clock::now());
 }

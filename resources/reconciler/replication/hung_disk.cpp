@@ -136,10 +136,13 @@ Decision fail_over_from_hung_disk(Context& ctx, const Subject& s) {
   return Decision::pass();
 }
 
-// The test write alone can fail for one bad sector, or in another storage class.
+// The test write alone can fail for one bad sector.
 bool has_dead_disk(const HostView& host, const Observed& seen) {
-  return host.disk_health.failing && !storage_traits(seen.disk).redundant &&
-         seen.outgoing_migration.failure.error.ends_with("failed: Input/output error");
+  return host.disk_health.failing && !storage_traits(seen.disk).redundant && seen.had_io_error;
+}
+
+std::string describe_dead_disk(const HostView& host) {
+  return "its disk on " + host.name + " returns I/O errors";
 }
 
 Decision stop_vm_on_dead_disk(Context& ctx, const Subject& s) {
@@ -149,8 +152,7 @@ Decision stop_vm_on_dead_disk(Context& ctx, const Subject& s) {
       !why_not_fenced(ctx, s, vm).empty() || !reserve_replacement(ctx, s, vm).empty())
     return Decision::pass();
   // The guest could not shut down without its disk.
-  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation},
-                  "its disk on " + host.name + " returns I/O errors");
+  return ctx.emit(s.name, vm.host, StopVm{vm.incarnation}, describe_dead_disk(host));
 }
 
 }  // namespace cierzo::reconciler

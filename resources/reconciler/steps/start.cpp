@@ -44,7 +44,10 @@ bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   if (is_abandoned(ctx.disk_record(s), disk)) return true;
   if (is_being_rescued(ctx, s)) return false;
   const HostView& host = *ctx.index.host(disk.host);
-  const bool is_unavailable = !own_class_problem(ctx, disk).empty() || has_dead_disk(host, disk);
+  const bool is_dead_and_replaceable = has_dead_disk(host, disk) &&
+                                       !has_volumes_or_snapshots(host, s.instance) &&
+                                       !ctx.cluster.releases.contains(s.name);
+  const bool is_unavailable = !own_class_problem(ctx, disk).empty() || is_dead_and_replaceable;
   const bool cannot_start = is_unusable(ctx, s, disk) ||
                             !requirement_problem(host, s.instance).empty() ||
                             (s.instance.volumes.empty() && is_unavailable);
@@ -307,7 +310,7 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
     }
     if (const Reason lack = own_class_problem(ctx, *old_disk); !lack.empty())
       return "replaced because " + home.name + " " + lack.text;
-    if (has_dead_disk(home, *old_disk)) return "its disk on " + home.name + " returns I/O errors";
+    if (has_dead_disk(home, *old_disk)) return describe_dead_disk(home);
     return is_restart_policy_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
                : "replaced because it does not start on its disk: " + brief(old_disk->start.error);

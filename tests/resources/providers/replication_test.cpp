@@ -74,6 +74,17 @@ TEST(OwnDiskErrors, include_a_full_file_system_for_a_while) {
   EXPECT_EQ(errors.problem("db", now + OwnDiskErrors::full_hold_time), "");
 }
 
+TEST(OwnDiskErrors, tell_an_io_error_from_a_lack_of_space) {
+  OwnDiskErrors errors;
+  errors.note_error("broken", "BLOCK_IO_ERROR", R"({"reason":"Read-only file system"})");
+  errors.note_error("full", "BLOCK_IO_ERROR", R"({"reason":"No space left on device"})");
+  errors.note_error("resumed", "RESUME", "");
+  const auto domains = errors.take_domains_with_errors();
+  EXPECT_EQ(domains.any.size(), 3U);
+  EXPECT_EQ(domains.io, std::set<std::string>{"broken"});
+  EXPECT_TRUE(errors.take_domains_with_errors().io.empty());
+}
+
 TEST(ReplicaSync, cancels_a_backup_only_if_the_replica_is_reachable) {
   std::string why;
   const auto host = make_test_host(HostKind::test_driver, why);

@@ -610,10 +610,8 @@ class Scenario {
       if (name == "run") {
         copy.presence = Presence::present;
         copy.run = runs.at(value);
-      } else if (name == "migration-error") {
-        copy.outgoing_migration.failure = {
-            2, cluster_.now,
-            value == "io" ? "migration of disk vda failed: Input/output error" : "timed out"};
+      } else if (name == "io-error") {
+        copy.had_io_error = value == "yes";
       } else if (name == "link") {
         using Link = ReplicaLink::State;
         copy.primary.links.back().state = value == "copied" ? Link::copied : Link::failed;

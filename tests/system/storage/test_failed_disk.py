@@ -25,21 +25,24 @@ def test_vms_leave_a_failed_disk(file_system, fail):
         roles = {"replicated": {"disk_mode": "replicated"},
                  "bystander": {"disk_mode": "replicated", "pool": [second.name, failed.name]},
                  "stateless": {},
+                 "unmigratable": {},
                  "local": {"stateful": True, "disk_mode": "local"}}
         addresses = {name: f"10.77.9.{number}" for number, name in enumerate(roles, 1)}
 
-        def apply():
+        def apply(**unmigratable):
             resources = {}
             for name, role in roles.items():
                 role = {"pool": [failed.name, second.name, third.name], **role}
                 resources |= json.loads(recorder_manifest(name, addresses[name], **role))["generic"]
+            resources["unmigratable"] |= unmigratable
             samples.apply(cluster, second, json.dumps({"generic": resources}))
         apply()
         vms = {name: Instance(cluster, f"{name}-vm-1") for name in roles}
         replica = vms["replicated"].wait_until_in_sync().host
         assert vms["bystander"].wait_until_in_sync().host is failed
         roles["bystander"]["pool"].append(third.name)
-        apply()
+        # A VM that waits for a restart with new settings cannot be live-migrated.
+        apply(vm_mem="120 MiB", update="manual")
         writers = {name: stack.enter_context(RecordWriter(cluster, addresses[name])) for name in roles}
         for name, writer in writers.items():
             writer.wait_for_writes()
@@ -49,9 +52,9 @@ def test_vms_leave_a_failed_disk(file_system, fail):
         fail(failed.loop_disk)
         cluster.wait_until(lambda: replica in vms["replicated"].hosts(), 60, "the replica takes over")
         assert writers["replicated"].missing() == []
-        cluster.wait_until(lambda: vms["stateless"].primary() is not failed, 60,
-                           "the stateless VM is replaced")
-        writers["stateless"].wait_for_writes()
+        for name in ("stateless", "unmigratable"):
+            cluster.wait_until(lambda: vms[name].primary() is not failed, 60, f"the {name} VM is replaced")
+            writers[name].wait_for_writes()
         for name in ("replicated", "bystander"):
             assert vms[name].wait_until_in_sync().host is not failed
         assert writers["bystander"].missing() == []
@@ -59,4 +62,7 @@ def test_vms_leave_a_failed_disk(file_system, fail):
 
         assert "its disk fails writes or is read-only" in cluster.agentctl(second, "status")
         assert vms["local"].hosts() == [failed]
+        if file_system == "ext4":
+            assert vms["local"].row()["health"] == "failing"
+            assert f"its disk on {failed.name} returns I/O errors" in vms["local"].row()["reason"]
         assert vms["local"].files_on(second) + vms["local"].files_on(third) == []

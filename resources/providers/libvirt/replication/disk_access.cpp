@@ -40,17 +40,21 @@ void undo_partial_activation(const DomainFound& domain, const Json& nodes) {
 }  // namespace
 
 void DiskAccessChecker::update(const std::vector<DomainRow>& rows) {
-  const std::set<std::string> failing = link_.own_disk_errors().take_domains_with_errors();
+  const auto failing = link_.own_disk_errors().take_domains_with_errors();
   const unsigned connections = link_.connection_count();
   const std::lock_guard lock(mutex_);
   const bool has_missed_events = std::exchange(connection_count_, connections) != connections;
-  std::erase_if(states_,
-                [&](const auto& entry) { return !find_by(rows, &DomainRow::name, entry.first); });
+  const auto has_ended = [&](const ProcessName& name) {
+    return !find_by(rows, &DomainRow::name, name);
+  };
+  std::erase_if(states_, [&](const auto& entry) { return has_ended(entry.first); });
+  std::erase_if(with_io_errors_, has_ended);
   for (const DomainRow& row : rows) {
+    if (failing.io.contains(row.name.domain)) with_io_errors_.insert(row.name);
     if (!row.metadata || states_[row.name] != DiskAccess::open) continue;
     // A file server that hangs would freeze a running guest, so mere doubt is no reason to ask.
     const bool is_local = storage_traits(row.metadata->disk).copied_on_migration;
-    if (failing.contains(row.name.domain) ||
+    if (failing.any.contains(row.name.domain) ||
         (has_missed_events && (is_local || row.run == RunState::paused)))
       states_[row.name] = DiskAccess::suspect;
   }
@@ -59,6 +63,11 @@ void DiskAccessChecker::update(const std::vector<DomainRow>& rows) {
 DiskAccess DiskAccessChecker::state(const ProcessName& name) const {
   const std::lock_guard lock(mutex_);
   return value_or(states_, name);
+}
+
+bool DiskAccessChecker::had_io_error(const ProcessName& name) const {
+  const std::lock_guard lock(mutex_);
+  return with_io_errors_.contains(name);
 }
 
 void DiskAccessChecker::set_state(const ProcessName& name, DiskAccess access) {

@@ -7,6 +7,7 @@
 #pragma once
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ class DiskAccessChecker {
   // Takes the domains of a poll, and the disk errors that QEMU has reported. It does not block.
   void update(const std::vector<DomainRow>& rows);
   [[nodiscard]] DiskAccess state(const ProcessName& name) const;
+  // True when a read or write of this process has failed, and not for lack of space.
+  [[nodiscard]] bool had_io_error(const ProcessName& name) const;
 
   // The following block while QEMU does. They throw Refused if it does not answer, which proves
   // nothing.
@@ -35,6 +38,7 @@ class DiskAccessChecker {
   const Link& link_;
   mutable std::mutex mutex_;
   std::map<ProcessName, DiskAccess> states_;
+  std::set<ProcessName> with_io_errors_;
   unsigned connection_count_ = 0;  // The link's connection count at the last update().
 };
 

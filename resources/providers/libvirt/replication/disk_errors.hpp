@@ -43,7 +43,7 @@ class OwnDiskErrors {
       return;
     }
     Clock::time_point& until = failing_until_[domain];
-    until = std::max(until, has("No space left") ? now + full_hold_time : Clock::time_point::max());
+    until = std::max(until, has(no_space_text) ? now + full_hold_time : Clock::time_point::max());
   }
   // Returns a message for the administrator; empty when the disk does not count as failing.
   [[nodiscard]] std::string problem(const std::string& domain, Clock::time_point now) const {
@@ -67,22 +67,32 @@ class OwnDiskErrors {
     failed_peer_.erase(domain);
   }
 
-  // Notes a disk error of any kind, also outside a quorum.
-  void note_error(const std::string& domain) {
+  struct DomainsWithErrors {
+    std::set<std::string> any;
+    std::set<std::string> io;  // A request of the guest has failed, and not for lack of space.
+  };
+
+  // Notes a disk error of any kind, also outside a quorum. `event` is the name of QEMU's event, and
+  // `details` its JSON.
+  void note_error(const std::string& domain, std::string_view event, std::string_view details) {
     const std::lock_guard lock(mutex_);
-    with_errors_.insert(domain);
+    with_errors_.any.insert(domain);
+    if (event == "BLOCK_IO_ERROR" && details.find(no_space_text) == details.npos)
+      with_errors_.io.insert(domain);
   }
   // Returns the domains that note_error() has named since the last call.
-  [[nodiscard]] std::set<std::string> take_domains_with_errors() {
+  [[nodiscard]] DomainsWithErrors take_domains_with_errors() {
     const std::lock_guard lock(mutex_);
     return std::exchange(with_errors_, {});
   }
 
  private:
+  static constexpr std::string_view no_space_text = "No space left";
+
   mutable std::mutex mutex_;
   std::map<std::string, Clock::time_point> failing_until_;
   std::map<std::string, std::string> failed_peer_;  // The last such event.
-  std::set<std::string> with_errors_;
+  DomainsWithErrors with_errors_;
 };
 
 }  // namespace cierzo::libvirt
