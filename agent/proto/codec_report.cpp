@@ -274,6 +274,7 @@ void describe(Table<NetworkState>& table) {
   table.add("firewall", &NetworkState::firewall);
   table.add("forwards", &NetworkState::forwards);
   table.add("has_failed_long", &NetworkState::has_failed_long);
+  table.add("has_new_firewall", &NetworkState::has_new_firewall);
 }
 
 void describe(Table<OriginalVm>& table) {

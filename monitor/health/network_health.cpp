@@ -119,6 +119,7 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
     network.uplink.add(found.uplink_fault, now);
     network.firewall.add(found.firewall.value_or(""), now);
     network.forwards = found.firewall == "";
+    network.has_forwarded = network.has_forwarded || network.forwards;
     if (!sends_arp_) continue;
     network.gateway_probed = found.gateway_answers.has_value();
     network.gateway_has_answered = network.gateway_has_answered || found.gateway_answers == true;
@@ -142,7 +143,10 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
     state.name = network.name;
     if (network.uplink.has_failed_for(uplink_timeout)) state.fault = network.uplink.fault;
     if (network.firewall.has_failed_for(firewall_timeout)) state.firewall = network.firewall.fault;
-    state.forwards = network.forwards;
+    // A firewall that is being reloaded forwards everything for a moment.
+    state.forwards = network.forwards && !network.firewall.is_suspect(now);
+    state.has_new_firewall =
+        network.has_forwarded && network.firewall.has_failed_for(outage_timeout);
     // A gateway that has never answered may ignore this host's probes, and still serve its VMs.
     state.has_failed_long =
         network.uplink.has_failed_for(outage_timeout) ||

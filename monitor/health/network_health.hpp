@@ -60,7 +60,8 @@ class NetworkHealth {
   };
   struct Network {
     History uplink, gateway, firewall;
-    bool gateway_probed = false, gateway_has_answered = false, forwards = false;
+    bool gateway_probed = false, gateway_has_answered = false;
+    bool forwards = false, has_forwarded = false;
     std::string name, gateway_address;
   };
   struct Probed {

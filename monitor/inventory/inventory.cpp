@@ -113,18 +113,19 @@ std::vector<NetworkState> Inventory::network_states(HostId host,
   const Report* report = report_of(host);
   if (report == nullptr) return {};
   std::vector<NetworkState> states = report->network_states;
-  const auto find_online_host = [&](const NetworkState& state, auto works) -> const HostFacts* {
+  const auto find_online_host = [&](const NetworkState& state, auto matches) -> const HostFacts* {
     for (const HostFacts& other : hosts) {
       const Report* its = other.state == HostState::online ? report_of(other.id) : nullptr;
       const auto* same =
           its ? find_by(its->network_states, &NetworkState::cidr, state.cidr) : nullptr;
-      if (same && same->fault.empty() && works(*same)) return &other;
+      if (same && other.id != host && same->fault.empty() && matches(*same)) return &other;
     }
     return nullptr;
   };
   const auto reaches_gateway = [](const NetworkState& state) {
     return state.gateway == GatewayState::answers && !state.suspect;
   };
+  const auto has_firewall = [](const NetworkState& state) { return !state.firewall.empty(); };
   for (NetworkState& state : states) {
     if (state.fault.empty() && state.gateway == GatewayState::silent) {
       if (const HostFacts* other = find_online_host(state, reaches_gateway))
@@ -134,6 +135,8 @@ std::vector<NetworkState> Inventory::network_states(HostId host,
     if (state.fault.empty() && !state.firewall.empty() &&
         find_online_host(state, std::mem_fn(&NetworkState::forwards)))
       state.fault = state.firewall;
+    if (state.has_new_firewall && find_online_host(state, has_firewall))
+      state.has_new_firewall = false;
   }
   return states;
 }

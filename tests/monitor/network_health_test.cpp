@@ -184,7 +184,28 @@ TEST_F(NetworkHealthTest, AFirewallIsReportedOnlyIfItLastsAndSuspendsNoRepairs) 
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false, "", "drops"}));
   firewall_ = "";
   run(2s);
+  EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers})) << "it may be a reload";
+  run(20s);
   EXPECT_EQ(network(), (NetworkState{cidr_, "", GatewayState::answers, false, "", "", true}));
+}
+
+TEST_F(NetworkHealthTest, AFirewallIsAnOutageOnlyOnAHostThatUsedToForward) {
+  const auto is_outage_if_another_host_forwards = [&] {
+    NetworkState state = network();
+    state.fault = state.firewall;
+    return state.is_outage();
+  };
+  firewall_ = "drops";
+  run(60s);
+  EXPECT_FALSE(is_outage_if_another_host_forwards());
+  firewall_ = "";
+  run(2s);
+  firewall_ = "drops";
+  run(30s);
+  EXPECT_FALSE(is_outage_if_another_host_forwards());
+  run(2s);
+  EXPECT_TRUE(is_outage_if_another_host_forwards());
+  EXPECT_FALSE(network().is_outage()) << "all hosts may have it";
 }
 
 TEST(NetworkStates, AFirewallIsAFaultOnlyIfAnotherOnlineHostForwards) {
@@ -205,6 +226,27 @@ TEST(NetworkStates, AFirewallIsAFaultOnlyIfAnotherOnlineHostForwards) {
   EXPECT_EQ(fault_if_other_has({.cidr = "dmz", .forwards = true}, HostState::online), "");
   EXPECT_EQ(fault_if_other_has({.cidr = "lan", .firewall = "drops"}, HostState::online), "");
   EXPECT_EQ(fault_if_other_has({.cidr = "lan"}, HostState::online), "") << "it was not probed";
+}
+
+TEST(NetworkStates, AFirewallIsNoOutageIfASecondHostHasOne) {
+  const auto is_outage_if_third_has = [](const NetworkState& third) {
+    const std::vector<NetworkState> states{
+        {.cidr = "lan", .firewall = "drops", .has_new_firewall = true},
+        {.cidr = "lan", .forwards = true},
+        third};
+    std::vector<HostFacts> hosts(states.size());
+    Inventory inventory;
+    for (std::uint32_t index = 0; index < states.size(); ++index) {
+      Report report;
+      hosts[index].id = report.host = HostId{index + 1};
+      hosts[index].state = HostState::online;
+      report.network_states = {states[index]};
+      inventory.store_report(report, {});
+    }
+    return inventory.network_states(HostId{1}, hosts).at(0).is_outage();
+  };
+  EXPECT_TRUE(is_outage_if_third_has({.cidr = "lan", .forwards = true}));
+  EXPECT_FALSE(is_outage_if_third_has({.cidr = "lan", .firewall = "drops"}));
 }
 
 TEST(NetworkStates, ASilentGatewayIsAFaultOnlyIfItAnswersAnotherHost) {

@@ -101,17 +101,19 @@ struct NetworkState {
   // Says that a firewall of the host drops bridged packets, and what to do. The leader makes it
   // the `fault` only if another host `forwards` them, because no VM could go anywhere otherwise.
   std::string firewall{};
-  bool forwards = false;  // The last probe for such a firewall has passed.
+  bool forwards = false;  // The recent probes for such a firewall have all passed.
   // The uplink or the gateway has failed for so long that waiting costs more than restarting a VM.
   bool has_failed_long = false;
+  // The firewall has dropped packets for that long, on a host that used to forward them. The leader
+  // clears it if another host has one too, because both may then admit the clients on purpose.
+  bool has_new_firewall = false;
   bool operator==(const NetworkState&) const = default;
 
   // Returns why clients would not reach a VM on the host; empty if nothing is known.
   [[nodiscard]] const std::string& client_fault() const { return fault.empty() ? firewall : fault; }
-  // True when the fault is certain and old enough to restart VMs on other hosts. That of a firewall
-  // never is, because its rules may admit the clients.
+  // True when the fault is certain and old enough to restart VMs on other hosts.
   [[nodiscard]] bool is_outage() const {
-    return has_failed_long && !fault.empty() && fault != firewall;
+    return !fault.empty() && (fault == firewall ? has_new_firewall : has_failed_long);
   }
 };
 

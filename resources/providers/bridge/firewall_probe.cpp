@@ -143,6 +143,17 @@ std::string describe_firewall(const NetworkConfig& network,
          ")";
 }
 
+// The kernel then drops new connections without any rule. A guest can fill the table, and must not
+// get the VMs of others restarted by that.
+bool is_conntrack_table_nearly_full() {
+  const auto read = [](const std::string& name) {
+    std::uint64_t number = 0;
+    std::istringstream(file_text("/proc/sys/net/netfilter/nf_conntrack_" + name)) >> number;
+    return number;
+  };
+  return read("count") > read("max") * 9 / 10;
+}
+
 }  // namespace
 
 FirewallProbe::Port FirewallProbe::open_port(const NetworkConfig& network) {
@@ -220,6 +231,7 @@ std::map<std::string, std::string> FirewallProbe::probe(
     ::poll(readable.data(), readable.size(), static_cast<int>(left.count()));
     receive();
   }
+  if (!missing.empty() && is_conntrack_table_nearly_full()) return {};
   const auto chains = missing.empty() ? std::vector<ForeignChain>{} : list_foreign_chains();
   std::map<std::string, std::string> results;
   for (const std::uint64_t index : probed) {

@@ -103,6 +103,20 @@ TEST_F(BridgeProbeTest, ALocalGatewayDoesNotHideTheLossOfAPhysicalUplink) {
                   .uplink_fault.starts_with("the uplink up0 has left the bridge br0"));
 }
 
+TEST_F(BridgeProbeTest, AFullConntrackTableIsNoFirewall) {
+  with_uplink("10.0.0.0/24", [](const auto& probe) {
+    EXPECT_EQ(probe(), "");
+    run(forward_chain("bridge", "policy drop") + R"(
+      mount -t tmpfs none /proc/sys
+      mkdir -p /proc/sys/net/netfilter
+      echo 1000 | tee /proc/sys/net/netfilter/nf_conntrack_max >/proc/sys/net/netfilter/nf_conntrack_count
+    )");
+    EXPECT_EQ(probe(), "not probed");
+    run("echo 500 >/proc/sys/net/netfilter/nf_conntrack_count");
+    EXPECT_TRUE(probe().starts_with("a firewall drops"));
+  });
+}
+
 TEST_F(BridgeProbeTest, AGatewayThatAnswersWithoutAnUplinkIsNoEvidenceAgainstOtherHosts) {
   const auto found = probe_after("veth peer name container", "ip link set up0 down");
   EXPECT_EQ(found.uplink_fault, "") << "the gateway's port may be the real uplink";

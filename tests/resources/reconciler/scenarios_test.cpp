@@ -508,10 +508,11 @@ class Scenario {
              .has_failed_long = value == "outage"}};
       else if (name == "firewall")
         host.network_states = {{.cidr = "10.0.0.0/8",
-                                .fault = value == "fault" ? "a firewall drops packets" : "",
+                                .fault = value != "everywhere" ? "a firewall drops packets" : "",
                                 .firewall = "a firewall drops packets",
                                 // As when the router has failed for all hosts.
-                                .has_failed_long = true}};
+                                .has_failed_long = true,
+                                .has_new_firewall = value == "outage"}};
       else if (name == "tc")
         host.requirements[{Requirement::Kind::program, "tc"}] = {
             value == "no" ? RequirementAnswer::Verdict::unmet : RequirementAnswer::Verdict::met,

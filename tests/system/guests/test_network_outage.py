@@ -1,5 +1,7 @@
 """A VM that cannot be live-migrated restarts elsewhere when its host stays cut off from the clients."""
 
+import pytest
+
 from harness.front import FrontCluster, is_reachable
 from harness.network import run
 
@@ -9,7 +11,19 @@ ROLES = {"kept": {"ip": "10.88.0.10", "stateful": True, "disk_mode": "replicated
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
-def test_clients_are_served_again_unless_the_data_cannot_follow():
+def cut_the_uplink(host, is_faulty):
+    run("ip", "link", "set", f"front{host.number}", "down" if is_faulty else "up")
+
+
+def drop_forwarded_packets(host, is_faulty):
+    """Does what the installation of Docker does."""
+    host.run("sysctl", "net.bridge.bridge-nf-call-iptables=1")
+    host.run("nft", "table ip wall { chain forward { type filter hook forward priority 0; policy drop; }; }"
+             if is_faulty else "delete table ip wall")
+
+
+@pytest.mark.parametrize("set_fault", [cut_the_uplink, drop_forwarded_packets])
+def test_clients_are_served_again_unless_the_data_cannot_follow(set_fault):
     with FrontCluster(2) as cluster:
         home, other = cluster.hosts
         cluster.agentctl(home, "host", "drain", other.name, "--yes")
@@ -23,11 +37,11 @@ def test_clients_are_served_again_unless_the_data_cannot_follow():
             # A VM that waits for a restart with new settings cannot be live-migrated.
             cluster.apply(name, role, vm_mem="120 MiB", update="manual")
             assert cluster.instance(name)["host"] == home.name
-        # Only an orderly shutdown saves this line, because the guest does not sync it.
-        cluster.in_guest("kept", "echo order 1 >/data/orders")
+        # Without periodic writeback, only an orderly shutdown saves this line.
+        cluster.in_guest("kept", "echo 0 >/proc/sys/vm/dirty_writeback_centisecs; echo order 1 >/data/orders")
         pinned_boot = cluster.in_guest("pinned", BOOT_ID)
 
-        run("ip", "link", "set", f"front{home.number}", "down")
+        set_fault(home, True)
         assert not is_reachable(ROLES["kept"]["ip"])
         for name in ("kept", "fresh"):
             cluster.wait_until(lambda: is_reachable(ROLES[name]["ip"]) and
@@ -37,6 +51,6 @@ def test_clients_are_served_again_unless_the_data_cannot_follow():
         assert cluster.in_guest("kept", "cat /data/orders") == "order 1\n"
         assert "it is stateful and has a local disk" in cluster.instance("pinned")["reason"]
 
-        run("ip", "link", "set", f"front{home.number}", "up")
+        set_fault(home, False)
         cluster.wait_until(lambda: is_reachable(ROLES["pinned"]["ip"]), 30, "clients reach pinned")
         assert cluster.in_guest("pinned", BOOT_ID) == pinned_boot
