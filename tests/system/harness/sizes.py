@@ -47,7 +47,11 @@ class Elastic(Instance):
         return self.shell("cat /proc/sys/kernel/random/boot_id")
 
     def cpus(self):
-        """The CPUs that the guest uses."""
+        """The CPUs that the guest uses, or those of the VM if its kernel cannot add any (PITFALLS.md, L39)."""
+        host = self.primary()
+        if self.shell("cat /sys/devices/system/cpu/possible").strip() == "0" and \
+                "<domain type='qemu'" in host.virsh("dumpxml", self.name):
+            return int(host.virsh("vcpucount", self.name, "--live", "--active"))
         return int(self.shell("grep -c ^processor /proc/cpuinfo"))
 
     def memory_mib(self):
