@@ -179,10 +179,12 @@ def test_network_cut(cluster, database, replica, cut, seconds):
 
 def test_full_disk_on_the_replicas_host(cluster, database, client, replica):
     process = database.pid()
-    with full_disk(replica.host):
+    with full_disk(replica.host) as fill_again:
+        def has_another_replica():
+            fill_again()  # The host deletes the copies that it has retained in the earlier tests.
+            return set(database.disk()["in_sync"]) - {replica.host.name}
         # The full host gets a second chance, and is in sync again until the disk has grown.
-        cluster.wait_until(lambda: set(database.disk()["in_sync"]) - {replica.host.name}, 120,
-                           "another host has a replica in sync")
+        cluster.wait_until(has_another_replica, 120, "another host has a replica in sync")
         client.wait_for_writes()
         second = database.wait_until_in_sync()
         assert database.pid() == process

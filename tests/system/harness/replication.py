@@ -207,16 +207,24 @@ class SingleCopyTime:
 
 @contextlib.contextmanager
 def full_disk(host):
-    """Fills the file system of a host's VM disks for a while. The cluster needs `disk_space`."""
+    """Fills the file system of a host's VM disks for a while. The cluster needs `disk_space`.
+
+    Yields a function that also takes the space that has become free since.
+    """
     disks = host.directory / "cierzo" / "state" / "disks"
     assert os.path.ismount(disks) or os.path.ismount(disks.parent), \
         "this would fill the disk of the test machine"
     with tempfile.TemporaryFile(dir=disks) as filler:
-        size, step = 0, 64 << 20
-        while step >= 4096:
-            try:
-                os.posix_fallocate(filler.fileno(), size, step)
-                size += step
-            except OSError:
-                step //= 4
-        yield
+        size = 0
+
+        def fill():
+            nonlocal size
+            step = 64 << 20
+            while step >= 4096:
+                try:
+                    os.posix_fallocate(filler.fileno(), size, step)
+                    size += step
+                except OSError:
+                    step //= 4
+        fill()
+        yield fill
