@@ -76,6 +76,6 @@ def test_the_service_waits_for_start_after_a_change_of_the_image(cluster):
     db.shell(f"rm {DATA}/state; touch {DATA}/kept")
     newer = cluster.directory / "newer.qcow2"
     shutil.copy(disks.DIRECTORY / "postgres.qcow2", newer)
-    db.apply(image=str(newer))
+    db.apply("--yes", image=str(newer))
     assert db.shell(f"cat {DATA}/kept {DATA}/state").split() == ["inactive"]
     cluster.wait_until(lambda: socket.create_connection(("10.77.6.11", 5432), 2), 60, "it serves")
