@@ -42,8 +42,9 @@ def test_files_come_out_of_ntfs_xfs_and_lvm(cluster):
     cluster.agentctl(host, "stop", "db", seconds=backups.SECONDS)
     disk = host.directory / "cierzo/state/disks/db-vm-1.qcow2"
     subprocess.run(["qemu-img", "resize", "-q", disk, "+420M"], check=True)
+    # guestfish would hang on a machine whose /dev/kvm does not work.
     subprocess.run(["guestfish", "--format=qcow2", "-a", disk], input=LAYOUT, text=True, check=True,
-                   env={**os.environ, "LIBGUESTFS_BACKEND": "direct",
+                   env={**os.environ, "LIBGUESTFS_BACKEND": "direct", "LIBGUESTFS_BACKEND_SETTINGS": "force_tcg",
                         "LIBGUESTFS_CACHEDIR": str(cluster.directory)})
     backups.create(cluster, "db")
 
