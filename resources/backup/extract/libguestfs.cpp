@@ -11,6 +11,7 @@
 #include "manifests/number.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 
 namespace cierzo {
@@ -171,6 +172,8 @@ void Libguestfs::boot_if_needed() {
           std::make_unique<ConfinedProgram>(disk_, words, std::nullopt, control_, confinement);
       mounted_.clear();
       run("set-recovery-proc false");  // QEMU ends with the PID namespace.
+      // libguestfs takes any /dev/kvm, even one with which no kernel boots.
+      if (!find_kvm_problem().empty()) run("set-backend-setting force_tcg 1");
       run(fmt::format("add {} format:raw cachemode:unsafe", confined_disk_path));
       run("run");
     });
