@@ -109,7 +109,8 @@ TEST_F(BridgeProbeTest, AFullConntrackTableIsNoFirewall) {
     run(forward_chain("bridge", "policy drop") + R"(
       mount -t tmpfs none /proc/sys
       mkdir -p /proc/sys/net/netfilter
-      echo 1000 | tee /proc/sys/net/netfilter/nf_conntrack_max >/proc/sys/net/netfilter/nf_conntrack_count
+      echo 1000 >/proc/sys/net/netfilter/nf_conntrack_max
+      echo 1000 >/proc/sys/net/netfilter/nf_conntrack_count
     )");
     EXPECT_EQ(probe(), "not probed");
     run("echo 500 >/proc/sys/net/netfilter/nf_conntrack_count");
