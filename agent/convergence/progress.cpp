@@ -25,7 +25,8 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
 
 bool awaits_resize(const api::InstanceRow& instance) {
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  return code == ReasonCode::resize_pending || code == ReasonCode::resize_blocked;
+  return code == ReasonCode::resize_pending || code == ReasonCode::resize_blocked ||
+         code == ReasonCode::hardware_refused;
 }
 
 bool is_stopped_by_user(const api::InstanceRow& instance) {

@@ -465,8 +465,8 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
     return true;
   if (is_unhealthy(instance) || instance.overdue() || is_down_with_host(instance)) return true;
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  if (code == ReasonCode::resize_blocked || code == ReasonCode::out_of_space ||
-      code == ReasonCode::rescue)
+  if (code == ReasonCode::resize_blocked || code == ReasonCode::hardware_refused ||
+      code == ReasonCode::out_of_space || code == ReasonCode::rescue)
     return true;
   if (code == ReasonCode::cloud_error || code == ReasonCode::guest_unresponsive ||
       code == ReasonCode::health_check_unknown) {

@@ -70,6 +70,8 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
       return {{"console", {name}}};
     case ReasonCode::resize_blocked:
       return {{"migrate_vm", {name}}, {"restart_vm", {name}}};
+    case ReasonCode::hardware_refused:
+      return {{"restart_vm", {name}}};
     case ReasonCode::affinity_violated:
       return {{"rebalance"}};
     case ReasonCode::data_in_use:

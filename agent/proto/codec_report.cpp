@@ -160,6 +160,7 @@ void describe(Table<Observed>& table) {
   table.add("process_hangs", &Observed::process_hangs);
   table.add("disk_closed", &Observed::disk_closed);
   table.add("had_io_error", &Observed::had_io_error);
+  table.add("lacks_hardware", &Observed::lacks_hardware);
   table.add("lost_files", &Observed::lost_files);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);

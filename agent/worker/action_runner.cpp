@@ -574,7 +574,7 @@ void ActionRunner::begin(Configure configure) {
                                     limit](const GuestProgress& progress) {
     if (!progress.outcome.ok() || progress.exit_code != 0)
       return self->configure_failed(configure, progress, limit);
-    monitor->note_guest_configured(configure.digest);
+    monitor->note_guest_configured(digest_after_script(configure.digest, progress.last_lines));
     self->finish({});
   });
 }

@@ -290,6 +290,7 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
     if (guest_monitor) guest_monitor->describe(seen);
     seen.just_started =
         seen.readiness == Readiness::booting && started && now - *started < busy_boot_time;
+    seen.lacks_hardware = lacks_hardware(seen.network_digest);
     seen.network_digest = digest_to_report(seen.network_digest, metadata.resizes);
     seen.last_reset = metadata.last_reset;
     if (watchdog_reset && now - *watchdog_reset < watchdog_reset_reported)

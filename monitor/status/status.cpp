@@ -271,6 +271,12 @@ class Reporter {
         append(status.reason,
                {ReasonCode::link_down, "its network is disconnected, and no health checks run"});
       }
+      if (copy->lacks_hardware) {
+        const std::string advice = "To use them, run: agentctl restart " + instance.name.value;
+        append(status.reason,
+               {ReasonCode::hardware_refused,
+                "its guest did not accept the new memory or vCPUs in time. " + advice});
+      }
       if (reconciler::waits_for_ceph(index_, *copy)) status.health = Health::failing;
       if (const HostView* host = index_.host(copy->host);
           host && reconciler::has_dead_disk(*host, *copy))

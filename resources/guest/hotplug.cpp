@@ -8,6 +8,8 @@ namespace cierzo {
 namespace {
 
 constexpr char resize_mark = '.';
+constexpr const char* lack_mark = "_lacking";
+constexpr const char* lack_message = "the kernel has not accepted the new memory or vCPUs";
 
 // Linux learns of new hardware a moment after QEMU has added it, and leaves it offline unless the
 // distribution has a rule for it.
@@ -46,7 +48,10 @@ std::string hotplug_snippet(const Hotplug& sizes) {
           (sizes.resizes > 0 ? "1 2 3 4 5" : "") + "' switches='" +
           (sizes.memory_kib == 0 ? "" : "/sys/devices/system/memory/memory[0-9]*/online ") +
           (sizes.vcpus == 0 ? "" : "/sys/devices/system/cpu/cpu[0-9]*/online") + "'\n";
-  return text.append(online_part);
+  text += online_part;
+  if (sizes.resizes == 0) return text;
+  return text + "has_all_hardware || { digest=${digest}" + lack_mark + "; echo " + lack_message +
+         "; }\n";
 }
 
 std::string digest_to_store(const std::string& wanted, int resizes) {
@@ -55,9 +60,16 @@ std::string digest_to_store(const std::string& wanted, int resizes) {
 
 std::string digest_to_report(const std::string& stored, int resizes) {
   if (stored.empty()) return stored;
-  const std::string digest = stored.substr(0, stored.find(resize_mark));
-  return stored == digest_to_store(digest, resizes) ? digest : digest + resize_mark;
+  const std::string applied = stored.substr(0, stored.find(lack_mark));
+  const std::string digest = applied.substr(0, applied.find(resize_mark));
+  return applied == digest_to_store(digest, resizes) ? digest : digest + resize_mark;
 }
+
+std::string digest_after_script(const std::string& to_store, const std::string& output) {
+  return output.find(lack_message) == std::string::npos ? to_store : to_store + lack_mark;
+}
+
+bool lacks_hardware(const std::string& stored) { return stored.ends_with(lack_mark); }
 
 bool differs_by_resize(const std::string& reported, const std::string& wanted) {
   return reported.ends_with(resize_mark) && reported == wanted + resize_mark;

@@ -25,6 +25,11 @@ struct Hotplug {
 // the reported digest differ from the wanted one, until the guest has been configured again.
 [[nodiscard]] std::string digest_to_store(const std::string& wanted, int resizes);
 [[nodiscard]] std::string digest_to_report(const std::string& stored, int resizes);
+// The script adds a further mark to the digest if the guest has not accepted its new memory or
+// vCPUs. This returns the digest that a script with this output has stored.
+[[nodiscard]] std::string digest_after_script(const std::string& to_store,
+                                              const std::string& output);
+[[nodiscard]] bool lacks_hardware(const std::string& stored);
 // True when a resize is the only reason why the reported digest is not the wanted one.
 [[nodiscard]] bool differs_by_resize(const std::string& reported, const std::string& wanted);
 

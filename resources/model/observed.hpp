@@ -181,6 +181,7 @@ struct Observed {
   // The storage class of its local disk fails the test writes, and a read or write of the VM, or of
   // the last one on that disk, has failed too. The host forgets the latter when its agent restarts.
   bool had_io_error = false;
+  bool lacks_hardware = false;  // The guest has not accepted the memory or vCPUs that were added.
   LostFiles lost_files{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }

@@ -58,6 +58,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::original_active, "original_active"},
     {ReasonCode::data_in_use, "data_in_use"},
     {ReasonCode::resize_blocked, "resize_blocked"},
+    {ReasonCode::hardware_refused, "hardware_refused"},
     {ReasonCode::circuit_breaker_open, "circuit_breaker_open"},
     {ReasonCode::mass_failure, "mass_failure"},
     {ReasonCode::boot_grace_period, "boot_grace_period"},

@@ -69,6 +69,7 @@ enum class ReasonCode {
   original_active,  // The VM that it was imported from runs, or can start by itself.
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   resize_blocked,  // The VM serves, but cannot get its new sizes.
+  hardware_refused,  // The VM has got its new memory or vCPUs, but its guest does not use them.
   circuit_breaker_open,
   // Mass-failure protection prevents the failover. (rule 19: mass-failure protection)
   mass_failure,

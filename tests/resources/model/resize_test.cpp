@@ -156,5 +156,15 @@ TEST(Resize, EachResizeMakesTheGuestNeedItsSetupAgain) {
   EXPECT_TRUE(differs_by_resize(digest_to_report(digest_to_store("abc", 1), 2), "abc"));
 }
 
+TEST(Resize, AGuestThatLacksItsNewHardwareIsNotSetUpAgainAndAgain) {
+  const std::string to_store = digest_to_store("abc", 1);
+  EXPECT_FALSE(lacks_hardware(digest_after_script(to_store, "")));
+  const std::string stored =
+      digest_after_script(to_store, "the kernel has not accepted the new memory or vCPUs\n");
+  EXPECT_TRUE(lacks_hardware(stored));
+  EXPECT_EQ(digest_to_report(stored, 1), "abc");
+  EXPECT_TRUE(differs_by_resize(digest_to_report(stored, 2), "abc"));
+}
+
 }  // namespace
 }  // namespace cierzo::test::resize_test

@@ -15,6 +15,7 @@ from harness.snapshots import snapshot
 from harness.writers import recorder_images, recorder_manifest
 
 VOLUMES = {"data": {"size": "64M", "mount": "/store"}}
+LACKS_HARDWARE = "its guest did not accept the new memory or vCPUs in time"
 
 
 @pytest.fixture(scope="module")
@@ -67,12 +68,29 @@ def test_busy_disks_survive_snapshots_backups_and_a_resize(cluster):
     snapshot(cluster, "create", "busy", "one")
     backups.create(cluster, "busy")
     snapshot(cluster, "delete", "busy", "one", "--yes")
-    vm.apply(volumes=vm.store("64M"), vm_ncpu=2)
+    cpus = 2 if vm.can_add_cpus() else 1
+    output = vm.agentctl("apply", vm.manifest(volumes=vm.store("64M"), vm_ncpu=2))
+    assert (LACKS_HARDWARE in output) == (cpus == 1), output
     backups.create(cluster, "busy")
     vm.agentctl("migrate", vm.name)
     vm.shell("kill $(cat /run/writers)")  # They would have ended at an error.
-    assert (vm.boot_id(), vm.cpus()) == (boot, 2) and vm.file_system_mib() > 32
+    assert (vm.boot_id(), vm.cpus()) == (boot, cpus) and vm.file_system_mib() > 32
     vm.agentctl("delete", "--yes", "busy")
+
+
+def test_a_guest_that_ignores_a_new_vcpu_is_reported_until_its_restart(cluster):
+    vm = Elastic(cluster, "deaf", "10.77.9.4", disk_mode="local").apply()
+    vm.shell("echo disable >/sys/firmware/acpi/interrupts/gpe02")  # QEMU's event for a new CPU.
+    output = vm.agentctl("apply", vm.manifest(vm_ncpu=2))
+    assert f"{LACKS_HARDWARE}. To use them, run: agentctl restart {vm.name}" in output
+    assert vm.cpus() == 1
+    cluster.restart_agent(vm.primary())
+    cluster.wait_until_online()
+    cluster.wait_until(lambda: vm.row()["state"] == "running", 60, "the guest answers")
+    assert LACKS_HARDWARE in vm.agentctl("status")
+    vm.agentctl("restart", vm.name)
+    assert vm.cpus() == 2 and LACKS_HARDWARE not in vm.agentctl("status")
+    vm.agentctl("delete", "--yes", "deaf")
 
 
 def test_a_replicated_volume_can_trim_and_keeps_its_limit(cluster):

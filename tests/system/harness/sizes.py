@@ -47,12 +47,12 @@ class Elastic(Instance):
         return self.shell("cat /proc/sys/kernel/random/boot_id")
 
     def cpus(self):
-        """The CPUs that the guest uses, or those of the VM if its kernel cannot add any (PITFALLS.md, L39)."""
-        host = self.primary()
-        if self.shell("cat /sys/devices/system/cpu/possible").strip() == "0" and \
-                "<domain type='qemu'" in host.virsh("dumpxml", self.name):
-            return int(host.virsh("vcpucount", self.name, "--live", "--active"))
+        """The CPUs that the guest uses."""
         return int(self.shell("grep -c ^processor /proc/cpuinfo"))
+
+    def can_add_cpus(self):
+        """False if the guest's kernel has reserved no room for more CPUs (PITFALLS.md, L39)."""
+        return self.shell("cat /sys/devices/system/cpu/possible").strip() != "0"
 
     def memory_mib(self):
         """The memory that the guest can use."""
