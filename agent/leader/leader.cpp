@@ -19,7 +19,6 @@
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
-#include "resources/model/network/gateway_vm.hpp"
 
 namespace cierzo {
 namespace {
@@ -492,8 +491,6 @@ void Leader::fill_cluster_state(ClusterState& cluster) const {
   cluster.failover_hosts = policy_.failover_hosts;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
-  if (const auto networks = decode_networks(shared_.networks))
-    mark_cut_off_gateways(cluster.hosts, *networks);
   cluster.observed = inventory_.observed(hosts);
   cluster.host_faults = find_disk_faults(cluster.hosts);
   dispatcher_.fill_cluster_state(cluster);

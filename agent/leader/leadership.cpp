@@ -29,6 +29,7 @@ void Leadership::begin_term(Term term, const std::string& crashed, std::function
                                                   safe_mode_, config.policy_defaults, has_guests},
                                      deps_);
   // The controllers run in this order, after those that the Leader adds itself.
+  leader_->add(make_gateway_vms_controller(), always);
   leader_->add(make_path_faults_controller(*context_.path_faults, *leader_));
   leader_->add(make_shutdown_controller(context_, *leader_), always);
   leader_->add(make_stopped_hosts_controller(context_), always);

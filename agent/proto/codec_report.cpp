@@ -276,6 +276,7 @@ void describe(Table<NetworkState>& table) {
   table.add("forwards", &NetworkState::forwards);
   table.add("has_failed_long", &NetworkState::has_failed_long);
   table.add("has_new_firewall", &NetworkState::has_new_firewall);
+  table.add("conntrack_was_full", &NetworkState::conntrack_was_full);
 }
 
 void describe(Table<OriginalVm>& table) {

@@ -114,12 +114,15 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
       // A mistyped gateway must not count as one that has stopped answering, which suspends
       // repairs.
       network.gateway = {};
-      network.gateway_probed = network.gateway_has_answered = false;
+      network.gateway_probed = network.gateway_has_answered = network.gateway_was_local = false;
     }
     network.uplink.add(found.uplink_fault, now);
     network.firewall.add(found.firewall.value_or(""), now);
     network.forwards = found.firewall == "";
     network.has_forwarded = network.has_forwarded || network.forwards;
+    network.conntrack_was_full =
+        found.conntrack_is_full || (network.conntrack_was_full && !network.forwards);
+    network.gateway_was_local = network.gateway_was_local || found.gateway_is_local;
     if (!sends_arp_) continue;
     network.gateway_probed = found.gateway_answers.has_value();
     network.gateway_has_answered = network.gateway_has_answered || found.gateway_answers == true;
@@ -147,10 +150,12 @@ std::vector<NetworkState> NetworkHealth::networks(Time now) const {
     state.forwards = network.forwards && !network.firewall.is_suspect(now);
     state.has_new_firewall =
         network.has_forwarded && network.firewall.has_failed_for(outage_timeout);
+    state.conntrack_was_full = network.conntrack_was_full;
     // A gateway that has never answered may ignore this host's probes, and still serve its VMs.
+    const bool gateway_takes_probes = network.gateway_has_answered || network.gateway_was_local;
     state.has_failed_long =
         network.uplink.has_failed_for(outage_timeout) ||
-        (network.gateway_has_answered && network.gateway.has_failed_for(outage_timeout));
+        (gateway_takes_probes && network.gateway.has_failed_for(outage_timeout));
     state.suspect = network.uplink.is_suspect(now) ||
                     (network.gateway_has_answered && network.gateway.is_suspect(now));
     // The other hosts need time to notice that a gateway on this host is back. (gateway_vm.hpp)

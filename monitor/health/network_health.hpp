@@ -61,7 +61,8 @@ class NetworkHealth {
   struct Network {
     History uplink, gateway, firewall;
     bool gateway_probed = false, gateway_has_answered = false;
-    bool forwards = false, has_forwarded = false;
+    bool gateway_was_local = false;  // It has answered as a VM of this host.
+    bool forwards = false, has_forwarded = false, conntrack_was_full = false;
     std::string name, gateway_address;
   };
   struct Probed {

@@ -132,7 +132,7 @@ std::vector<NetworkState> Inventory::network_states(HostId host,
         state.fault =
             "the gateway of " + state.cidr + " answers " + other->name + " but not this host";
     }
-    if (state.fault.empty() && !state.firewall.empty() &&
+    if (state.fault.empty() && !state.firewall.empty() && !state.conntrack_was_full &&
         find_online_host(state, std::mem_fn(&NetworkState::forwards)))
       state.fault = state.firewall;
     if (state.has_new_firewall && find_online_host(state, has_firewall))

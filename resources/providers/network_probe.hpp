@@ -35,6 +35,8 @@ struct NetworkFindings {
     std::optional<bool> gateway_answers{};  // None if it was not probed.
     std::string name{}, gateway{};
     std::optional<std::string> firewall{};  // As NetworkState::firewall; none if it was not probed.
+    bool conntrack_is_full = false;         // That may drop the packets in place of the firewall.
+    bool gateway_is_local = false;  // A VM of this host has answered, so `gateway` is empty.
   };
   std::map<std::string, Network> networks{};  // By NetworkConfig::key().
   // As Reachability::fault. A target that could not be probed has no entry.

@@ -22,6 +22,7 @@ class NetworkHealthTest : public testing::Test {
       NetworkFindings result{{{cidr_, {uplink_}}}};
       if (request->sends_arp) result = {{{cidr_, {uplink_, gateway_}}}, {{vm_, address_}}};
       result.networks[cidr_].firewall = firewall_;
+      result.networks[cidr_].conntrack_is_full = conntrack_is_full_;
       rounds_ += request->sends_arp;
       for (const ProbeTarget& target : request->targets) broadcasts_ += target.seeks_conflicts;
       health_.take(result, now_);
@@ -37,7 +38,7 @@ class NetworkHealthTest : public testing::Test {
   std::string uplink_, address_;
   std::optional<bool> gateway_ = true;
   std::optional<std::string> firewall_;
-  bool check_fails_ = false;
+  bool check_fails_ = false, conntrack_is_full_ = false;
   int rounds_ = 0, broadcasts_ = 0;
 };
 
@@ -206,6 +207,39 @@ TEST_F(NetworkHealthTest, AFirewallIsAnOutageOnlyOnAHostThatUsedToForward) {
   run(2s);
   EXPECT_TRUE(is_outage_if_another_host_forwards());
   EXPECT_FALSE(network().is_outage()) << "all hosts may have it";
+}
+
+TEST_F(NetworkHealthTest, DropsWithAFullConntrackTableAreMarkedUntilTheHostForwards) {
+  firewall_ = "";
+  run(2s);
+  firewall_ = "drops";
+  conntrack_is_full_ = true;
+  run(20s);
+  conntrack_is_full_ = false;
+  run(20s);
+  EXPECT_EQ(network().firewall, "drops");
+  EXPECT_TRUE(network().conntrack_was_full);
+  firewall_ = "";
+  run(2s);
+  EXPECT_FALSE(network().conntrack_was_full);
+}
+
+TEST(NetworkStates, DropsWithAFullConntrackTableMoveNoVm) {
+  const std::vector<NetworkState> states{
+      {.cidr = "lan", .firewall = "drops", .has_new_firewall = true, .conntrack_was_full = true},
+      {.cidr = "lan", .forwards = true}};
+  std::vector<HostFacts> hosts(states.size());
+  Inventory inventory;
+  for (std::uint32_t index = 0; index < states.size(); ++index) {
+    Report report;
+    hosts[index].id = report.host = HostId{index + 1};
+    hosts[index].state = HostState::online;
+    report.network_states = {states[index]};
+    inventory.store_report(report, {});
+  }
+  const NetworkState state = inventory.network_states(HostId{1}, hosts).at(0);
+  EXPECT_EQ(state.fault, "");
+  EXPECT_EQ(state.client_fault(), "drops");
 }
 
 TEST(NetworkStates, AFirewallIsAFaultOnlyIfAnotherOnlineHostForwards) {

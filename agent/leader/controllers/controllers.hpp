@@ -101,6 +101,8 @@ struct ControllerContext {
 // must outlive the controller.
 [[nodiscard]] std::unique_ptr<Controller> make_path_faults_controller(const HostFaults& faults,
                                                                       Leader& leader);
+// Adds a network fault to each host that cuts off a gateway VM. (network/gateway_vm.hpp)
+[[nodiscard]] std::unique_ptr<Controller> make_gateway_vms_controller();
 // Records which hosts are degraded (online, but with a fault), and passes them to the planner. It
 // must be added after the shutdown controller.
 [[nodiscard]] std::unique_ptr<Controller> make_degraded_hosts_controller(

@@ -107,6 +107,9 @@ struct NetworkState {
   // The firewall has dropped packets for that long, on a host that used to forward them. The leader
   // clears it if another host has one too, because both may then admit the clients on purpose.
   bool has_new_firewall = false;
+  // The conntrack table has been full while packets were dropped. A guest can cause that on one
+  // host after another, so the leader does not make `firewall` the `fault`.
+  bool conntrack_was_full = false;
   bool operator==(const NetworkState&) const = default;
 
   // Returns why clients would not reach a VM on the host; empty if nothing is known.

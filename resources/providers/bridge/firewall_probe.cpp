@@ -143,8 +143,8 @@ std::string describe_firewall(const NetworkConfig& network,
          ")";
 }
 
-// The kernel then drops new connections without any rule. A guest can fill the table, and must not
-// get the VMs of others restarted by that.
+}  // namespace
+
 bool is_conntrack_table_nearly_full() {
   const auto read = [](const std::string& name) {
     std::uint64_t number = 0;
@@ -153,8 +153,6 @@ bool is_conntrack_table_nearly_full() {
   };
   return read("count") > read("max") * 9 / 10;
 }
-
-}  // namespace
 
 FirewallProbe::Port FirewallProbe::open_port(const NetworkConfig& network) {
   // A bridge takes the lowest MTU of its ports, and must still follow a change of its uplink's.
@@ -231,7 +229,6 @@ std::map<std::string, std::string> FirewallProbe::probe(
     ::poll(readable.data(), readable.size(), static_cast<int>(left.count()));
     receive();
   }
-  if (!missing.empty() && is_conntrack_table_nearly_full()) return {};
   const auto chains = missing.empty() ? std::vector<ForeignChain>{} : list_foreign_chains();
   std::map<std::string, std::string> results;
   for (const std::uint64_t index : probed) {

@@ -13,6 +13,9 @@
 
 namespace cierzo::bridge {
 
+// True above 90 %. With a full table, the kernel drops new connections without any rule.
+[[nodiscard]] bool is_conntrack_table_nearly_full();
+
 // One thread at a time may use an object.
 class FirewallProbe {
  public:

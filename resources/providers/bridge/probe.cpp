@@ -117,8 +117,13 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
   };
   const std::vector<NetworkConfig> networks = networks_.list();
   NetworkFindings result;
-  for (auto& [key, fault] : firewall_.probe(networks))
-    result.networks[key].firewall = std::move(fault);
+  for (auto& [key, fault] : firewall_.probe(networks)) {
+    NetworkFindings::Network& found = result.networks[key];
+    found.conntrack_is_full = !fault.empty() && is_conntrack_table_nearly_full();
+    if (found.conntrack_is_full)
+      fault += ", or the host's conntrack table is full (raise net.netfilter.nf_conntrack_max)";
+    found.firewall = std::move(fault);
+  }
   NeighborRequests all;
   std::map<std::string, Neighbor> gateways;
   for (const NetworkConfig& network : networks) {
@@ -170,6 +175,7 @@ NetworkFindings BridgeProbe::probe(const NetworkQuery& request) {
       // A gateway behind a VM's port answers even if the switch port is dead, so this host has no
       // gateway to judge by.
       found.gateway.clear();
+      found.gateway_is_local = true;
     } else if (!answers || found.uplink_fault.empty()) {
       found.gateway_answers = answers;
     } else if (value_or(last_uplinks_, target.bridge).empty()) {

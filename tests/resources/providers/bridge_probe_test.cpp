@@ -103,7 +103,7 @@ TEST_F(BridgeProbeTest, ALocalGatewayDoesNotHideTheLossOfAPhysicalUplink) {
                   .uplink_fault.starts_with("the uplink up0 has left the bridge br0"));
 }
 
-TEST_F(BridgeProbeTest, AFullConntrackTableIsNoFirewall) {
+TEST_F(BridgeProbeTest, AFullConntrackTableIsNamedBesideTheFirewall) {
   with_uplink("10.0.0.0/24", [](const auto& probe) {
     EXPECT_EQ(probe(), "");
     run(forward_chain("bridge", "policy drop") + R"(
@@ -112,9 +112,10 @@ TEST_F(BridgeProbeTest, AFullConntrackTableIsNoFirewall) {
       echo 1000 >/proc/sys/net/netfilter/nf_conntrack_max
       echo 1000 >/proc/sys/net/netfilter/nf_conntrack_count
     )");
-    EXPECT_EQ(probe(), "not probed");
+    const std::string with_full_table = probe();
     run("echo 500 >/proc/sys/net/netfilter/nf_conntrack_count");
     EXPECT_TRUE(probe().starts_with("a firewall drops"));
+    EXPECT_TRUE(with_full_table.starts_with(probe() + ", or the host's conntrack table is full"));
   });
 }
 

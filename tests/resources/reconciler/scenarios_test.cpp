@@ -130,6 +130,17 @@ class Scenario {
   }
 
  private:
+  void mark_cut_off_gateway() {
+    const std::vector<NetworkConfig> networks{{"lan", "10.0.0.0/8", "br0", "10.0.0.1", {}}};
+    const auto is_mark = [](const NetworkState& state) { return state.cidr == "10.0.0.1/32"; };
+    std::vector<HostView> hosts = cluster_.cluster().hosts;
+    for (HostView& host : hosts) std::erase_if(host.network_states, is_mark);
+    gateways_.mark(hosts, networks, cluster_.now);
+    gateways_.update(hosts, networks, cluster_.now);
+    for (const HostView& host : hosts)
+      cluster_.host(host.name).network_states = host.network_states;
+  }
+
   std::string abandon(const InstanceName& instance) {
     const DiskDecision decision = abandon_disk(cluster_.cluster(), instance);
     if (decision.outcome == DiskDecision::Outcome::changed) cluster_.store(decision.record);
@@ -496,10 +507,9 @@ class Scenario {
       else if (name == "filter-error")
         host.filter.error = value;
       else if (name == "gateway") {
-        host.network_states = {{"10.0.0.0/8", "", GatewayState::silent, value == "lost"}};
-        std::vector<HostView> all = cluster_.cluster().hosts;
-        mark_cut_off_gateways(all, {{"lan", "10.0.0.0/8", "br0", "10.0.0.1", {}}});
-        for (const HostView& one : all) cluster_.host(one.name).network_states = one.network_states;
+        const auto state = value == "answers" ? GatewayState::answers : GatewayState::silent;
+        host.network_states = {{"10.0.0.0/8", "", state, value == "lost"}};
+        mark_cut_off_gateway();
       } else if (name == "uplink")
         host.network_states = {
             {.cidr = "10.0.0.0/8",
@@ -752,6 +762,7 @@ class Scenario {
   }
 
   FakeCluster cluster_;
+  CutOffGateways gateways_;
 };
 
 class PlanScenario : public ::testing::TestWithParam<std::filesystem::path> {};
