@@ -73,8 +73,12 @@ Reason image_problem(const HostView& host, const std::string& image) {
 }
 
 Reason declared_class_problem(const HostView& host, const Instance& instance) {
-  if (storage_traits(instance.disk).survives_host_loss) return {};
-  return storage_class_problem(host, instance.storage_class);
+  if (!storage_traits(instance.disk).survives_host_loss)
+    return storage_class_problem(host, instance.storage_class);
+  // The other files of such a VM may be in any class.
+  const auto is_available = [](const auto& space) { return space.problem.empty(); };
+  return std::ranges::any_of(host.capacity.classes, is_available) ? Reason{}
+                                                                  : storage_class_problem(host, {});
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {

@@ -146,7 +146,9 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
     return seen->host == record.host && seen->disk_unfit;
   };
   if (!can_return && std::ranges::any_of(s.copies.disks, is_unfit)) return false;
-  if (!can_return && host->unreadable_files.contains(s.name)) return false;
+  const bool may_hide_replica =
+      host->unreadable_files.contains(s.name) || host->capacity.has_unavailable_class();
+  if (!can_return && may_hide_replica) return false;
   return can_return || std::ranges::none_of(host->replicas, [&](const Replica& replica) {
            return replica.instance == s.name && replica.generation == record.replication.promoted;
          });

@@ -122,7 +122,8 @@ void RetentionArea::require_readable(const InstanceName& instance) const {
 
 RetentionAges RetentionArea::ages() const {
   RetentionAges ages;
-  std::istringstream text(file_text(classes_.available().begin()->second + "/retained/ages"));
+  if (classes_.available().empty()) return ages;
+  std::istringstream text(file_text(classes_.first_directory() + "/retained/ages"));
   std::string key;
   for (std::int64_t age = 0; text >> key >> age;) ages[key] = age;
   return ages;
@@ -131,7 +132,7 @@ RetentionAges RetentionArea::ages() const {
 void RetentionArea::store_ages(const RetentionAges& ages) const {
   std::string text;
   for (const auto& [key, age] : ages) text += key + " " + std::to_string(age) + "\n";
-  const std::string root = classes_.available().begin()->second + "/retained";
+  const std::string root = classes_.first_directory() + "/retained";
   make_private_directory(root);
   write_whole_file(root + "/ages", text);
 }

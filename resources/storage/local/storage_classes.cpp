@@ -121,7 +121,9 @@ StorageClasses::StorageClasses(const std::string& state_directory,
     use.storage_class = parse_class(use.storage_class);
     if (text) notes_[{file.stem()}] = use;
   }
-  keeps_notes_ = !configured.empty() || path_exists(notes_directory_);
+  keeps_notes_ = !configured.empty() || path_exists(notes_directory_) ||
+                 path_exists(directories_.at("") + mount_mark_suffix) ||
+                 is_mount_point(directories_.at("")) == true;
   if (!keeps_notes_) return;
   make_private_directory(notes_directory_);
   sync_directory(state_directory);
@@ -171,9 +173,16 @@ std::map<std::string, std::string> StorageClasses::problems() const {
 ClassDirectories StorageClasses::available() const {
   ClassDirectories found = directories_;
   std::erase_if(found, [&](const auto& entry) { return !problem_of(entry.first).empty(); });
-  if (!found.contains("") && (found.empty() || !path_exists(listed_path(""))))
-    found.emplace("", directory(""));
+  if (found.contains("")) return found;
+  // A host whose only drive fails every call must fail its poll, so that its VMs are fenced.
+  const bool may_have_failed = found.empty() && !is_unmounted(directories_.at(""));
+  if (may_have_failed || !path_exists(listed_path(""))) found.emplace("", directory(""));
   return found;
+}
+
+std::string StorageClasses::first_directory() const {
+  const ClassDirectories usable = available();
+  return usable.empty() ? directory("") : usable.begin()->second;
 }
 
 std::string StorageClasses::directory(const std::string& storage_class) const {
@@ -226,6 +235,7 @@ std::string StorageClasses::locate(const InstanceName& name) const {
   // The class may also have been unmounted just now.
   const ClassDirectories usable = available();
   if (noted && !usable.contains(noted->storage_class)) return noted->storage_class;
+  if (usable.empty()) return {};
   const std::lock_guard lock(mutex_);
   const auto chosen = chosen_.find(name);
   return chosen != chosen_.end() && usable.contains(chosen->second.storage_class)

@@ -44,9 +44,11 @@ class StorageClasses {
   void suspend(std::set<std::string> classes) const;
   // Maps every class that is configured or has a noted disk to its class_problem().
   [[nodiscard]] std::map<std::string, std::string> problems() const;
-  // Returns the classes without a problem. Refuses if there is none, or if nothing says which disks
-  // an unavailable default class has.
+  // Returns the classes without a problem. Refuses if nothing says which disks an unavailable
+  // default class has, or if there is no other class and the default one is not merely unmounted.
   [[nodiscard]] ClassDirectories available() const;
+  // Returns the directory of the first available class. Refuses if there is none.
+  [[nodiscard]] std::string first_directory() const;
   // Refuses if the class is unavailable.
   [[nodiscard]] std::string directory(const std::string& storage_class) const;
   // Like directory(locate(name)), but a note proves that a disk in a shared directory is this
@@ -60,14 +62,14 @@ class StorageClasses {
   [[nodiscard]] Paths list(const std::string& subdirectory) const;
 
   // Returns the class that has the instance's disk, even if it is unavailable. Without a disk, it
-  // returns an available one.
+  // returns an available one if there is one.
   [[nodiscard]] std::string locate(const InstanceName& name) const;
   // Makes locate() return this class while the instance has no disk, for at least a day.
   // Refuses if it is unavailable.
   void choose(const InstanceName& name, const std::string& storage_class) const;
 
   // True if the state directory has a note for each disk, from which the disks of an unavailable
-  // class are listed. A host with only the default class keeps none.
+  // class are listed. A host keeps none if its only class is no file system of its own.
   [[nodiscard]] bool keeps_disk_notes() const { return keeps_notes_; }
   [[nodiscard]] std::map<InstanceName, DiskUse> notes() const;
   [[nodiscard]] std::optional<DiskUse> note_of(const InstanceName& name) const;

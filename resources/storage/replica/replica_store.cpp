@@ -134,7 +134,7 @@ ReplicaDirectory ReplicaStore::directory_of(const InstanceName& name,
   check_replica_name(name.value);
   const std::string entry = "replicas/" + name.value + "." + std::to_string(generation);
   const StorageClasses& classes = disks_.classes();
-  return {classes.find(entry).value_or(classes.available().begin()->second + "/" + entry)};
+  return {classes.find(entry).value_or(classes.first_directory() + "/" + entry)};
 }
 
 std::string ReplicaStore::root_for(const Replicate& step) const {

@@ -63,6 +63,7 @@ std::string LibvirtBackup::make_work_directory(const std::string& name,
                                                const std::optional<std::string>& storage_class) {
   const ClassDirectories available = clear_work_directories();
   if (!is_file_name(name)) refuse("'" + name + "' is not a valid name");
+  if (available.empty()) refuse("this host has no storage class that is mounted");
   const auto best = std::ranges::max_element(available, {}, [&](const auto& entry) {
     return std::pair(entry.first == storage_class, space_in(entry.second).free);
   });

@@ -131,8 +131,7 @@ VolumePaths LibvirtReplication::paths_of(const VmMetadata& vm) const {
 // The audit files are in the first available class, so that they outlast a change of the disk's
 // class.
 AuditFiles LibvirtReplication::audits_of(const InstanceName& name) const {
-  return {saved_blocks_root(disks_.classes().available().begin()->second), name,
-          disks_.disk_id(name)};
+  return {saved_blocks_root(disks_.classes().first_directory()), name, disks_.disk_id(name)};
 }
 
 void LibvirtReplication::note_start(const DomainFound& domain) const {
