@@ -8,6 +8,7 @@
 #include "resources/model/state_index.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/records.hpp"
 
@@ -56,6 +57,16 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
     return row;
   }
   const HostView* host = find_by(cluster.hosts, &HostView::id, seen.host);
+  const auto has_replaced_it = [&](const Observed& vm) {
+    return vm.name == seen.name && vm.presence == Presence::present &&
+           reconciler::is_stranded(*host, seen, vm);
+  };
+  if (host && seen.presence == Presence::absent &&
+      std::ranges::any_of(cluster.observed, has_replaced_it)) {
+    row.set_state(api::Evacuation::disk_only);
+    row.set_reason("it runs on another host, and its older disk stays on the unusable storage");
+    return row;
+  }
   if (host && host->state == HostState::lost && cluster.releases.contains(seen.name))
     row.set_state(api::Evacuation::waiting);
   for (const Blocked& blocked : plan.blocked) {

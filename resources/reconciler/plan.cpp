@@ -134,9 +134,8 @@ Decision maintain_replica(Steps& steps, const Subject& s) {
 
 // Removes the instance's oldest unused disk, unless that disk may yet become a replica.
 Decision remove_unneeded_disk(Steps& steps, const Subject& s) {
-  const auto& disks = s.copies.disks;
-  if (!disks.empty() && steps.redundancy.needs_disk_on(s, disks.back()->host))
-    return Decision::pass();
+  const Observed* oldest = find_disk_to_remove(steps.ctx, s);
+  if (oldest && steps.redundancy.needs_disk_on(s, oldest->host)) return Decision::pass();
   return remove_stale_disk(steps.ctx, s);
 }
 

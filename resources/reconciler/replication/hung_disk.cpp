@@ -5,6 +5,7 @@
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/start.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -69,7 +70,7 @@ std::string reserve_replacement(Context& ctx, const Subject& s, const Observed& 
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
   if (ctx.cluster.releases.contains(s.name)) return "it was stateful until recently";
   if (find_sent_to<MigrateVm>(ctx, seen) || s.copies.left || seen.arrival != Arrival::no ||
-      !s.copies.arrivals.empty() || !s.copies.disks.empty() ||
+      !s.copies.arrivals.empty() || find_disk_to_remove(ctx, s) ||
       std::ranges::any_of(s.copies.live, [&](const Observed* vm) { return vm != &seen; }) ||
       ctx.index.observed(s.name).size() > s.copies.tried.size() + 1)
     return "another host may have a copy of it";

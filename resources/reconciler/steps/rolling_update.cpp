@@ -10,6 +10,7 @@
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/stop.hpp"
 #include "resources/reconciler/steps/storage/class_change.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 
 namespace cierzo::reconciler {
 namespace {
@@ -180,9 +181,7 @@ const RollingUpdate::Turn& RollingUpdate::choose_next_restart(std::size_t resour
       turn.whose = which;
       return turn;
     }
-    const bool has_older_disk = std::ranges::any_of(s.copies.disks, [&](const Observed* disk) {
-      return own_class_problem(ctx_, *disk).empty();
-    });
+    const bool has_older_disk = find_disk_to_remove(ctx_, s) != nullptr;
     if (!s.copies.unknown.empty()) {  // Once stopped, it could not be started again.
       if (turn.waits_for.empty())
         turn.waits_for = "the state of " + s.name.value + " (" + s.copies.unknown + ")";

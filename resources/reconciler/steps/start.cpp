@@ -81,6 +81,8 @@ const Observed& choose_disk(Context& ctx, const Subject& s) {
   for (const Observed* disk : s.copies.disks) {
     const FreeCapacity& capacity = *ctx.ledger().of(disk->host);
     if (is_unusable(ctx, s, *disk) || must_give_up(ctx, s, *disk)) continue;
+    if (may_restart_on_empty_disk(s.instance) && is_stranded(*capacity.host, *disk, newest))
+      continue;
     if (!capacity.host->maintenance && can_return_to(capacity, s.instance)) return *disk;
   }
   return newest;

@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import signal
 
 import pytest
 
@@ -66,3 +68,47 @@ def test_vms_leave_a_failed_disk(file_system, fail):
             assert vms["local"].row()["health"] == "failing"
             assert f"its disk on {failed.name} returns I/O errors" in vms["local"].row()["reason"]
         assert vms["local"].files_on(second) + vms["local"].files_on(third) == []
+        if file_system == "ext4":  # The older disks are still listed, and cannot be removed.
+            for name in ("replicated", "stateless"):
+                source = vms[name].primary()
+                cluster.agentctl(second, "migrate", vms[name].name, seconds=60)
+                assert vms[name].primary() not in (source, failed)
+            cluster.agentctl(second, "migrate", vms["stateless"].name, seconds=60)
+            assert writers["replicated"].missing() == []
+            drain = cluster.agentctl(second, "host", "drain", failed.name, "--dry-run")
+            assert drain.count("its older disk stays on the unusable storage") == 3, drain
+
+
+def test_a_host_that_boots_without_its_only_drive_delays_no_recovery():
+    with Cluster(images=recorder_images(), loop_disks=True) as cluster, contextlib.ExitStack() as stack:
+        cluster.start_agents()
+        cluster.wait_until_online()
+        failed, second, third = cluster.hosts
+        pool = [failed.name, second.name, third.name]
+        roles = {"replicated": {"disk_mode": "replicated"}, "local": {"stateful": True, "disk_mode": "local"}}
+        vms, writers = {}, {}
+        for number, (name, role) in enumerate(roles.items(), 1):
+            samples.apply(cluster, second, recorder_manifest(name, f"10.77.9.{number}", pool=pool, **role))
+            vms[name] = Instance(cluster, f"{name}-vm-1")
+            writers[name] = stack.enter_context(RecordWriter(cluster, f"10.77.9.{number}"))
+            writers[name].wait_for_writes()
+            assert vms[name].hosts() == [failed]
+        vms["replicated"].wait_until_in_sync()
+        disks = failed.directory / "cierzo/state/disks"
+
+        failed.power_cut()
+        failed.power_on()
+        failed.run("mount", "--bind", disks, "/mnt")
+        failed.run("umount", disks)
+        failed.start_libvirtd()
+        cluster.start_agent(failed)
+        cluster.wait_until(lambda: "is not mounted" in cluster.agentctl(second, "host", "list"), 30,
+                           "the host reports its missing drive")
+        writers["replicated"].wait_for_writes()
+        vms["replicated"].wait_until_in_sync()
+        os.kill(vms["replicated"].pid(), signal.SIGKILL)
+        assert writers["replicated"].missing() == []
+        assert vms["local"].hosts() == [] and failed.run("ls", "-A", disks) == ""
+
+        failed.run("mount", "--bind", "/mnt", disks)
+        assert writers["local"].missing() == []

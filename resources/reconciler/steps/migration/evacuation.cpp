@@ -12,6 +12,7 @@
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/start.hpp"
 #include "resources/reconciler/steps/stop.hpp"
+#include "resources/reconciler/steps/storage/data_protection.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -32,7 +33,8 @@ bool reserve_evacuation(Context& ctx, const Subject& s) {
     return !evacuation_reason(ctx, s, *there).empty();
   };
   // A VM at its destination counts until it serves and its old disk is removed.
-  if (vm && !must_leave(vm)) return std::ranges::any_of(disks, must_leave);
+  if (vm && !must_leave(vm))
+    return find_disk_to_remove(ctx, s) && std::ranges::any_of(disks, must_leave);
   if (!vm && !s.copies.arrivals.empty()) return true;  // The destination counts its capacity.
   const Observed* from = vm ? vm : disks.empty() ? nullptr : disks.front();
   if (!from || !must_leave(from) || !s.copies.unknown.empty() ||
@@ -106,7 +108,7 @@ std::string why_disk_prevents_move(const Context& ctx, const Subject& s, const O
 std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty()) return s.copies.unknown;
   // The older disk could be mistaken for the newer one, or the VM could restart on it.
-  if (!s.copies.disks.empty()) return "waiting for the removal of its older disk";
+  if (find_disk_to_remove(ctx, s)) return "waiting for the removal of its older disk";
   return ctx.mass_failure.exceeds_threshold ? "too many hosts are lost or unreachable" : "";
 }
 
@@ -292,6 +294,9 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
     leaving.reason =
         "start on " + there.host->name + " failed: " + brief(there.reason.text) +
         ". Fix the cause and restart agentd there; otherwise it is retried after a day";
+  } else if (find_by(s.copies.disks, &Observed::host, there.host->id)) {
+    leaving.state = Leaving::State::waiting;
+    leaving.reason = "waiting for the removal of its older disk on " + there.host->name;
   } else if (there.not_before.value_or(Time{}) > ctx_.cluster.now) {
     ctx_.requeue(*there.not_before);
     leaving.state = Leaving::State::waiting;

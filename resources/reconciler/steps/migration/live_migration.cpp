@@ -283,7 +283,10 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
   // So is a replica, if the disk has been replicated since.
-  if (!whole || !disk_is_copy || !copies.disks.empty() ||
+  const auto may_be_newer = [&](const Observed* disk) {
+    return disk->host == ctx.disk_record(s).host || !is_older_disk(*disk, arrival);
+  };
+  if (!whole || !disk_is_copy || std::ranges::any_of(copies.disks, may_be_newer) ||
       ctx.disk_record(s).replication.state != ReplicationState::none)
     return discard("the live migration was not confirmed as complete");
   if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
@@ -308,6 +311,8 @@ std::map<HostId, InstanceName>& LiveMigration::migrations_by_host() {
 // resource need not wait for one another.
 std::string LiveMigration::why_migration_must_wait(const Subject& s, const HostView& to) {
   if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
+  if (find_by(s.copies.disks, &Observed::host, to.id))
+    return "waiting for the removal of its older disk on " + to.name;
   const OutgoingMigration& last = s.vm->outgoing_migration;
   if (!find_migration_request(ctx_, s) && ctx_.requeue_retry(last.failure)) {
     return ctx_.describe_retry("live migration to " + ctx_.index.host_name(last.to), last.failure);

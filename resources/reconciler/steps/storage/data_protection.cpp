@@ -248,14 +248,33 @@ Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std:
   return decision;
 }
 
+bool is_older_disk(const Observed& disk, const Observed& vm) {
+  return disk.disk_unused ||
+         (disk.incarnation != Incarnation{} && disk.incarnation < vm.incarnation);
+}
+
+bool is_stranded(const HostView& host, const Observed& disk, const Observed& vm) {
+  return is_older_disk(disk, vm) &&
+         (host.disk_health.failing || !storage_class_problem(host, disk.storage_class).empty());
+}
+
+const Observed* find_disk_to_remove(const Context& ctx, const Subject& s) {
+  const auto& disks = s.copies.disks;
+  const auto oldest = std::find_if(disks.rbegin(), disks.rend(), [&](const Observed* disk) {
+    return !s.vm || !is_stranded(*ctx.index.host(disk->host), *disk, *s.vm);
+  });
+  return oldest == disks.rend() ? nullptr : *oldest;
+}
+
 Decision remove_stale_disk(Context& ctx, const Subject& s) {
-  if (s.copies.disks.empty() || !s.copies.unknown.empty()) return Decision::pass();
+  const Observed* oldest = find_disk_to_remove(ctx, s);
+  if (!oldest || !s.copies.unknown.empty()) return Decision::pass();
   const Observed& vm = *s.vm;
   for (const RoleName& name : s.instance.roles) {
     const bool passes = role_of(vm, name).health == Health::passing;
     if (s.desired.type->role(name)->check && !passes) return Decision::pass();
   }
-  const Observed& stale = *s.copies.disks.back();
+  const Observed& stale = *oldest;
   if (!storage_class_problem(*ctx.index.host(stale.host), stale.storage_class).empty())
     return Decision::pass();
   // A live migration has taken every block along, so nothing is given up.

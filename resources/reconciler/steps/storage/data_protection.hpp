@@ -35,6 +35,14 @@ Decision reset_disk(Context& ctx, const Subject& s);
 Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std::string reason,
                 bool despite_maintenance = false);
 
+// True for a disk that no VM has used, or whose last VM is known to precede `vm`.
+[[nodiscard]] bool is_older_disk(const Observed& disk, const Observed& vm);
+// True for an older disk that its host can neither remove nor start now, because its class is
+// unavailable or its drive fails. Like a disk on a lost host, it delays nothing.
+[[nodiscard]] bool is_stranded(const HostView& host, const Observed& disk, const Observed& vm);
+// Returns the oldest of `s.copies.disks` that is not stranded, or nullptr.
+[[nodiscard]] const Observed* find_disk_to_remove(const Context& ctx, const Subject& s);
+
 // Removes an old disk once the VM serves on another one, so that it is never mistaken for the
 // current disk. Until then the old disk may be all that is left. It is retained, unless a live
 // migration has copied all of it.
