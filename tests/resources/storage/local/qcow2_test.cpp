@@ -272,7 +272,7 @@ TEST_F(DisksTest, a_disk_without_a_recorded_incarnation_has_no_age) {
 
 // The disks' file system is mounted late or never. VMs must not start on empty disks, which would
 // then count as newer than the real ones.
-TEST_F(DisksTest, an_unmounted_directory_is_an_error) {
+TEST_F(DisksTest, the_disks_of_an_unmounted_directory_are_listed_but_unusable) {
   const fs::path disks = directory_ / "state/disks", here = directory_ / "here";
   std::string mounted = "/dev/shm/cierzo-disks-XXXXXX";  // A symlink simulates the mount.
   ASSERT_NE(mkdtemp(mounted.data()), nullptr);
@@ -287,9 +287,14 @@ TEST_F(DisksTest, an_unmounted_directory_is_an_error) {
   point_to(here);
   const TestDisks next(directory_ / "images", directory_ / "state");
   for (const TestDisks* one : {&first, &next}) {
-    EXPECT_THROW((void)one->overlays(), Refused);
+    EXPECT_EQ(names(one->overlays()), std::vector<InstanceName>{name_});
     EXPECT_THROW(one->prepare(name_, one->find("a.qcow2"), false, incarnation_), Refused);
   }
+  EXPECT_TRUE(fs::is_empty(here));
+  // Without its notes, the host must not claim to know its disks.
+  fs::remove_all(directory_ / "state/classes");
+  const TestDisks without_notes(directory_ / "images", directory_ / "state");
+  EXPECT_THROW((void)without_notes.overlays(), Refused);
   point_to(mounted);
   std::ofstream(next.overlay_path(name_) + ".new") << "truncated";
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{name_});
