@@ -78,6 +78,18 @@ def test_vms_leave_a_failed_disk(file_system, fail):
             drain = cluster.agentctl(second, "host", "drain", failed.name, "--dry-run")
             assert drain.count("its older disk stays on the unusable storage") == 3, drain
 
+            # The drive is replaced by an empty one, which must not become the disk of `local`.
+            failed.power_cut()
+            failed.power_on()
+            failed.run("mount", "-t", "tmpfs", "tmpfs", failed.directory / "cierzo/state/disks")
+            failed.start_libvirtd()
+            cluster.start_agent(failed)
+            cluster.wait_until_online()
+            cluster.agentctl(second, "host", "undrain", failed.name)
+            cluster.agentctl(second, "migrate", vms["stateless"].name, "--to", failed.name, seconds=90)
+            writers["stateless"].wait_for_writes()
+            assert vms["local"].hosts() == [] and "abandon" in vms["local"].row()["reason"]
+
 
 def test_a_host_that_boots_without_its_only_drive_delays_no_recovery():
     with Cluster(images=recorder_images(), loop_disks=True) as cluster, contextlib.ExitStack() as stack:
