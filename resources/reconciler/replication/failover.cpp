@@ -129,13 +129,14 @@ const HostedReplica* find_replica_after_failed_starts(const Context& ctx, const 
 }
 
 // True when the promotion cannot end, and the former disk is the better choice. That disk has every
-// acknowledged write unless it is unfit, because no VM runs while the record is `promoting`.
+// acknowledged write unless it is unfit, because no VM runs while the record is `promoting`. A disk
+// on an unmounted drive is no choice, because the drive may be dead.
 bool must_cancel_promotion(const Context& ctx, const Subject& s) {
   const DiskRecord& record = ctx.disk_record(s);
   const HostView* host = ctx.index.host(record.next_host);
   if (!host) return true;
   const auto on_primary = [&](const Observed* seen) {
-    return seen->host == record.host && !seen->disk_unfit;
+    return seen->host == record.host && !seen->disk_unfit && own_class_problem(ctx, *seen).empty();
   };
   const bool can_return = std::ranges::any_of(s.copies.live, on_primary) ||
                           std::ranges::any_of(s.copies.disks, on_primary);
