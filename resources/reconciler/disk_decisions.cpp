@@ -81,6 +81,9 @@ bool lacks_storage(const ClusterState& cluster, const Instance& instance, const 
 std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
                               const Copies& copies) {
   if (copies.current_vm()) return "its paused VM on " + index.host_name(copies.current_vm()->host);
+  if (!copies.arrivals.empty() && copies.arrivals.front()->arrival == Arrival::whole &&
+      record.replication.state == ReplicationState::none)
+    return "its migrated copy on " + index.host_name(copies.arrivals.front()->host);
   for (const Observed* disk : copies.disks) {
     if (is_abandoned(record, *disk) || disk->disk_unused) continue;
     return "its older disk on " + index.host_name(disk->host);

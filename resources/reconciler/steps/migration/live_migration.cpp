@@ -283,11 +283,18 @@ Decision finish_migration(Context& ctx, const Subject& s) {
   // Without confirmation the source may have let the VM run on, so the arrival may be older than a
   // shared disk or the source's disk. If no such disk exists, the arrival is the newest state.
   // So is a replica, if the disk has been replicated since.
-  const auto may_be_newer = [&](const Observed* disk) {
-    return disk->host == ctx.disk_record(s).host || !is_older_disk(*disk, arrival);
-  };
-  if (!whole || !disk_is_copy || std::ranges::any_of(copies.disks, may_be_newer) ||
-      ctx.disk_record(s).replication.state != ReplicationState::none)
+  const DiskRecord& record = ctx.disk_record(s);
+  const auto newer = std::ranges::find_if(copies.disks, [&](const Observed* disk) {
+    return !is_abandoned(record, *disk) &&
+           (disk->host == record.host || !is_older_disk(*disk, arrival));
+  });
+  const bool is_complete_copy =
+      whole && disk_is_copy && record.replication.state == ReplicationState::none;
+  if (is_complete_copy && newer != copies.disks.end()) {
+    // The arrival is all that is left if the source's drive is dead.
+    if (const Decision decision = await_unusable_disk(ctx, s, **newer, arrival)) return decision;
+  }
+  if (!is_complete_copy || newer != copies.disks.end())
     return discard("the live migration was not confirmed as complete");
   if (const Decision decision = ctx.block_in_mass_failure(s)) return decision;
   if (const Decision decision = await_disk(ctx, s)) return decision;

@@ -49,6 +49,10 @@ std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId ho
   return replica + ". To restore a backup: " + restore + ". To give up the data: " + abandon;
 }
 
+bool is_on_unusable_drive(const HostView& host, const Observed& disk) {
+  return host.disk_health.failing || !storage_class_problem(host, disk.storage_class).empty();
+}
+
 // Ends the VM in whatever state it is, and keeps its disk.
 Decision end_vm(Context& ctx, const Subject& s, const std::string& why) {
   if (s.vm->run == RunState::running) return drain_and_shut_down(ctx, s, why);
@@ -108,6 +112,19 @@ Decision await_disk(Context& ctx, const Subject& s) {
       disk->where + "; the instance is stateful and needs that disk. Bring it back" +
           (is_data_safe ? replica_advice(ctx, s) : alternatives_to_disk(ctx, s, disk->host)),
       !is_data_safe);
+}
+
+Decision await_unusable_disk(Context& ctx, const Subject& s, const Observed& disk,
+                             const Observed& arrival) {
+  const HostView& host = *ctx.index.host(disk.host);
+  if (!has_local_data(s.instance) || !is_on_unusable_drive(host, disk)) return Decision::pass();
+  const std::string why =
+      "its disk on " + host.name + " is on a drive that fails or is not mounted";
+  return ctx.block_for_disk(s.name,
+                            why + ". Repair the drive, or continue with the migrated copy on " +
+                                ctx.index.host_name(arrival.host) +
+                                " and lose any later writes: " + abandon_command(s.name),
+                            true);
 }
 
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk) {
@@ -254,8 +271,7 @@ bool is_older_disk(const Observed& disk, const Observed& vm) {
 }
 
 bool is_stranded(const HostView& host, const Observed& disk, const Observed& vm) {
-  return is_older_disk(disk, vm) &&
-         (host.disk_health.failing || !storage_class_problem(host, disk.storage_class).empty());
+  return is_older_disk(disk, vm) && is_on_unusable_drive(host, disk);
 }
 
 const Observed* find_disk_to_remove(const Context& ctx, const Subject& s) {

@@ -15,6 +15,11 @@ namespace cierzo::reconciler {
 // retention area, it is restored instead.
 Decision await_disk(Context& ctx, const Subject& s);
 
+// Blocks a stateful instance while the drive of `disk` fails or is not mounted. `arrival` is the
+// complete but unconfirmed result of a live migration from that disk.
+Decision await_unusable_disk(Context& ctx, const Subject& s, const Observed& disk,
+                             const Observed& arrival);
+
 // Blocks an instance whose last start found its disk damaged or outdated.
 // (rule 25.10: damaged or outdated disks)
 Decision report_unfit_disk(Context& ctx, const Subject& s, const Observed& disk);
