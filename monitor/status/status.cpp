@@ -261,6 +261,11 @@ class Reporter {
       status.host = start->on;
     } else if (stop && copy && stop->on == copy->host) {  // Not the stop of a duplicate.
       status.state = InstanceState::stopping;
+    } else if (stop && status.state == InstanceState::stopped) {
+      // The host has yet to seal the disk, so it would miss a change that a script makes right
+      // after `agentctl stop`. (rule 25.12: bitmap validity)
+      status.state = InstanceState::stopping;
+      status.host = stop->on;
     }
     status.reason = reason_of(desired, which, copy, planned_for(status));
     if (lock) status.reason = {ReasonCode::disk_conflict, describe_disk_lock_wait(*lock)};
