@@ -57,14 +57,28 @@ Refusal shutdown_timed_out(const api::HostHandoverView& view) {
 // A shutdown has one chance, and the agent may be starting or have no leader yet.
 const std::set<int> agent_not_ready = {exit_no_leader, exit_unreachable, exit_outcome_unknown};
 
-// True for the last host after a cluster shutdown: it has no leader, and nothing to hand over.
-bool is_idle_without_leader(Waiting& waiting) {
+// True when a host cannot tell which VMs it has, because its hypervisor or its storage fails.
+bool cannot_list_vms(const api::HostRow& host) {
+  return std::ranges::any_of(host.reason_codes(), [](int code) {
+    return code == api::HostReason::hypervisor_unavailable ||
+           code == api::HostReason::storage_unavailable;
+  });
+}
+
+// True for the last host after the others have gone off: it has no leader, and nothing to hand
+// over. Without a leader, the status names a host only for the VMs of the host that answers.
+bool is_idle_without_leader(Waiting& waiting, const std::string& self) {
   const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
   const auto* view = std::get_if<api::StatusView>(&answer);
-  return view != nullptr && view->local_view() &&
-         std::ranges::all_of(view->resources(), [](const api::ResourceRow& resource) {
-           return std::ranges::all_of(resource.instances(), is_down);
-         });
+  if (view == nullptr || !view->local_view()) return false;
+  const auto own = std::ranges::find(view->hosts(), self, &api::HostRow::name);
+  const bool knows_its_vms = own != view->hosts().end() && !cannot_list_vms(*own);
+  const auto is_not_here = [&](const api::InstanceRow& instance) {
+    return is_down(instance) || (knows_its_vms && instance.host().empty());
+  };
+  return std::ranges::all_of(view->resources(), [&](const api::ResourceRow& resource) {
+    return std::ranges::all_of(resource.instances(), is_not_here);
+  });
 }
 
 int run_host_handover(Context& context, const HandoverOptions& options) {
@@ -88,7 +102,7 @@ int run_host_handover(Context& context, const HandoverOptions& options) {
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       waiting.report_problem(refusal->message + "; waiting");
       if (waiting.elapsed() - answered < no_leader_timeout) continue;
-      if (!is_idle_without_leader(waiting)) throw *refusal;
+      if (!is_idle_without_leader(waiting, self.name())) throw *refusal;
       answer = api::HostHandoverView{};
       std::get<api::HostHandoverView>(answer).set_host(self.name());
       std::get<api::HostHandoverView>(answer).set_done(true);

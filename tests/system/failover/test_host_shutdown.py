@@ -4,11 +4,12 @@ The tests share one VM with a replicated disk, and run in order.
 """
 
 import concurrent.futures
+import signal
 
 import pytest
 
 from harness import samples
-from harness.cluster import Cluster
+from harness.cluster import Cluster, CommandFailed
 from harness.replication import Instance
 from harness.vms import qemu_pids
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
@@ -69,6 +70,21 @@ def test_hosts_that_all_go_off_at_once_move_nothing(cluster, vm):
         cluster.boot(host)
     assert vm.writer.missing() == []
     assert (vm.primary(), vm.shell("cat /data/shutdowns")) == (home, "clean")
+
+
+def test_without_a_leader_only_a_host_without_vms_is_ready_to_go_off(cluster, vm):
+    """The last host is in this state if it has missed the leader's last answer."""
+    home, replica = vm.primary(), vm.wait_until_in_sync().host
+    third, = (host for host in cluster.hosts if host not in (home, replica))
+    third.power_cut()
+    replica.stop("agentd", signal.SIGKILL)
+    with pytest.raises(CommandFailed, match="leader"):
+        cluster.shut_down(home)
+    cluster.start_agent(replica)
+    assert "runs no VMs" in cluster.shut_down(replica)
+    for host in (home, replica, third):
+        cluster.boot(host)
+    assert vm.writer.missing() == []
 
 
 def test_what_ran_starts_after_a_cluster_shutdown_although_its_host_stays_off(cluster, vm):
