@@ -119,7 +119,9 @@ def read_files(cluster):
 
 def test_record_the_files_of_a_new_release():
     version = subprocess.check_output([PROGRAMS / "agentd", "--version"], text=True)
-    directory = CORPUS / re.search(r"\d+\.\d+\.\d+", version)[0]
+    number, suffix = re.search(r"(\d+\.\d+\.\d+)(-\w+)?", version).groups()
+    assert not suffix, f"{number}{suffix} is a candidate; set the release's version first"
+    directory = CORPUS / number
     assert not directory.exists(), f"{directory} exists, and the files of a release are never recorded again"
     # A host stores the ages of its retained disks each twentieth of the period.
     with JoinedCluster(policy={"retention.period": "5m"}) as cluster:
