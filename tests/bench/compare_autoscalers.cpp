@@ -64,7 +64,9 @@ void print_comparison(const char* peer, const char* unit, const std::string& our
 
 // The highest load of the trace fills `peak` instances. Neither side has a maximum.
 void compare_on_load(const Trace& trace, Duration boot, int peak) {
-  const auto rate = [](const TraceSample& one) { return one.value / (one.end - one.begin); };
+  const auto rate = [](const TraceSample& sample) {
+    return sample.value / (sample.end - sample.begin);
+  };
   ReplayOptions options{.boot = boot, .max = 9999};
   options.target = std::max(rate(std::ranges::max(trace.samples, {}, rate)), 1e-9) / peak;
   options.initial =

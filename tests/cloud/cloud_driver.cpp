@@ -68,15 +68,15 @@ CloudReply make_call(CloudDriver& driver, const Cloud& cloud,
 std::string to_json(const CloudReply& reply) {
   const char* errors[] = {"none", "unknown", "refused", "throttled", "no_capacity", "terminated"};
   const char* states[] = {"pending", "running", "halted", "terminated"};
-  const auto instance = [&](const CloudInstance& one) {
+  const auto instance = [&](const CloudInstance& vm) {
     return fmt::format(R"({{"id":"{}","state":"{}","owner":"{}","token":"{}","zone":"{}",)"
                        R"("endpoint":"{}","reason":{},"lacked_capacity":{}}})",
-                       one.id, states[static_cast<int>(one.state)], one.owner, one.token, one.zone,
-                       one.endpoint, json_string(one.reason), one.lacked_capacity);
+                       vm.id, states[static_cast<int>(vm.state)], vm.owner, vm.token, vm.zone,
+                       vm.endpoint, json_string(vm.reason), vm.lacked_capacity);
   };
-  const auto attachment = [](const CloudAttachment& one) {
-    return fmt::format(R"({{"kind":"{}","id":"{}","token":"{}","in_use":{}}})", one.kind, one.id,
-                       one.token, one.in_use);
+  const auto attachment = [](const CloudAttachment& attached) {
+    return fmt::format(R"({{"kind":"{}","id":"{}","token":"{}","in_use":{}}})", attached.kind,
+                       attached.id, attached.token, attached.in_use);
   };
   return fmt::format(R"({{"error":"{}","text":{},"instances":[{}],"attachments":[{}]}})",
                      errors[static_cast<int>(reply.error)], json_string(reply.text),

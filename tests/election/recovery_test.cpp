@@ -133,23 +133,23 @@ TEST(RecoveryTest, IsRefusedIfEitherSetOfVotersHasQuorum) {
 TEST(RecoveryTest, KeepsWitnessesAndClearsSettledRecords) {
   std::vector<Member> members = voters({1, 2, 3});
   members[2].witness = true;
-  const auto one =
+  const auto survivor =
       node(n1, Members(members), {{reapplied_key("shop"), ""}, {stopped_key(n2), "run"}});
-  ASSERT_EQ(one->recovery_refusal(later, {n2}), std::nullopt);
-  (void)one->recover(later, Recovery{"new", members, {n2}});
-  EXPECT_TRUE(one->has_leader_lease(later)) << "it is the only voter";
-  const Members now = one->members();
+  ASSERT_EQ(survivor->recovery_refusal(later, {n2}), std::nullopt);
+  (void)survivor->recover(later, Recovery{"new", members, {n2}});
+  EXPECT_TRUE(survivor->has_leader_lease(later)) << "it is the only voter";
+  const Members now = survivor->members();
   EXPECT_EQ(now.voters(), std::vector<HostId>{n1});
   ASSERT_NE(now.find(n3), nullptr);
   EXPECT_TRUE(now.find(n3)->witness) << "it must not get VMs";
-  const auto& entries = one->local_view().entries;
+  const auto& entries = survivor->local_view().entries;
   EXPECT_EQ(entries.count(reapplied_key("shop")), 0U);
   EXPECT_EQ(entries.count(stopped_key(n2)), 0U);
   EXPECT_EQ(entries.count(fencing_record_key(n2)), 1U);
   EXPECT_EQ(entries.count(unjoined_key(n3)), 1U);
-  ASSERT_TRUE(first_term(one->local_view()));
-  EXPECT_GT(first_term(one->local_view())->counter, 1'000'000U);
-  EXPECT_LE(*first_term(one->local_view()), one->term());
+  ASSERT_TRUE(first_term(survivor->local_view()));
+  EXPECT_GT(first_term(survivor->local_view())->counter, 1'000'000U);
+  EXPECT_LE(*first_term(survivor->local_view()), survivor->term());
 }
 
 // A host that is added after a recovery may have belonged to the former cluster and may run any VM.
@@ -187,8 +187,8 @@ TEST(RecoveryTest, AddedHostIsUnjoinedOnlyAfterARecovery) {
 // because it may have a wrong address for this host.
 TEST(RecoveryTest, CallsAreFrequentAndCarryTheMembership) {
   const std::vector<Member> members = voters({1, 2, 3});
-  const auto one = node(n1, Members(members));
-  ASSERT_EQ(one->recovery_refusal(later, {n2}), std::nullopt);
+  const auto survivor = node(n1, Members(members));
+  ASSERT_EQ(survivor->recovery_refusal(later, {n2}), std::nullopt);
   int calls = 0, texts = 0;
   const auto count = [&](const Output& output) {
     for (const Send& sent : output.messages) {
@@ -199,11 +199,11 @@ TEST(RecoveryTest, CallsAreFrequentAndCarryTheMembership) {
       texts += news->members.text.empty() ? 0 : 1;
     }
   };
-  count(one->recover(later, Recovery{"new", members, {n2}}));
+  count(survivor->recover(later, Recovery{"new", members, {n2}}));
   Time now = later;
-  for (; now < later + default_timing().leader_lease; now += 10ms) count(one->tick(now));
+  for (; now < later + default_timing().leader_lease; now += 10ms) count(survivor->tick(now));
   EXPECT_GE(calls, 2);
-  for (; now < later + 4s; now += 10ms) count(one->tick(now));
+  for (; now < later + 4s; now += 10ms) count(survivor->tick(now));
   EXPECT_GE(texts, 2);
 }
 

@@ -104,7 +104,7 @@ TEST(Inventory, ListsTheVmsOfAStoppedHostAsUnknown) {
   inventory.store_report(report_of(2), 0s);
   const auto seen = inventory.observed({held});
   ASSERT_EQ(seen.size(), 2U) << "what it reported is not listed twice";
-  for (const Observed& one : seen) EXPECT_EQ(one.presence, Presence::unknown);
+  for (const Observed& observed : seen) EXPECT_EQ(observed.presence, Presence::unknown);
 }
 
 // Placement must distinguish a missing path from one that the host was not asked about.

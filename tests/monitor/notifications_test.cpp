@@ -92,7 +92,8 @@ TEST_F(Notifications, only_a_recent_scrub_that_has_repaired_is_sent) {
   ClusterState cluster;
   const std::int64_t now = moment().wall;
   cluster.scrubs = {{{"a"}, {now, 2}}, {{"clean"}, {now, 0}}, {{"old"}, {now - 86400, 1}}};
-  for (const Incident& one : find_incidents(cluster, {}, now)) tracker_.add_incident(one, moment());
+  for (const Incident& incident : find_incidents(cluster, {}, now))
+    tracker_.add_incident(incident, moment());
   EXPECT_EQ(run(1min), Titles{"a scrub has repaired 2 blocks of the disk of a"});
 }
 

@@ -35,8 +35,8 @@ class RecoveryTimelineTest : public testing::Test {
   }
   RecoveryTimeline predict() const {
     std::vector<LossEffect> effects;
-    for (const Instance& one : cluster_.desired[0].instances)
-      effects.push_back({one.name, "node1", LossEffect::Kind::replace, "node2"});
+    for (const Instance& affected : cluster_.desired[0].instances)
+      effects.push_back({affected.name, "node1", LossEffect::Kind::replace, "node2"});
     return RecoveryPredictor(cluster_).predict(effects).at(resource_->name);
   }
   // Passes one state of instance "a" each second. Returns the length of its boot, if it has one.

@@ -32,16 +32,17 @@ Read read_manifest(const std::string& text, const std::string& file_name,
     return std::optional<std::string>{};
   };
   const auto& declaration = parsed.declarations.front();
-  ResourceRead one = read_resource(declaration, built_in(declaration.type), reader);
-  for (const auto& diagnostic : one.diagnostics) read.messages.push_back(to_string(diagnostic));
+  ResourceRead result = read_resource(declaration, built_in(declaration.type), reader);
+  for (const auto& diagnostic : result.diagnostics) read.messages.push_back(to_string(diagnostic));
   // The leader must accept the record of every manifest that the parser accepts.
-  if (one.resource) {
-    EXPECT_EQ(find_record_errors(*one.resource, one.own_type.value_or(built_in(declaration.type))),
-              std::vector<std::string>{})
+  if (result.resource) {
+    EXPECT_EQ(
+        find_record_errors(*result.resource, result.own_type.value_or(built_in(declaration.type))),
+        std::vector<std::string>{})
         << text;
   }
-  read.resource = std::move(one.resource);
-  read.own_type = std::move(one.own_type);
+  read.resource = std::move(result.resource);
+  read.own_type = std::move(result.own_type);
   return read;
 }
 

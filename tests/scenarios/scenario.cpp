@@ -724,7 +724,7 @@ std::map<InstanceName, VmSpec> Scenario::declared_specs() const {
   if (!leader) return specs;
   for (const auto& [name, desired] : cluster_->agent(*leader)->leader()->desired().resources()) {
     if (desired.resource->ensure == Ensure::absent) continue;
-    for (const Instance& one : desired.instances) specs[one.name] = one.spec;
+    for (const Instance& instance : desired.instances) specs[instance.name] = instance.spec;
   }
   return specs;
 }
@@ -943,7 +943,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   if (subcommand == "recover") {
     api::RecoverRequest request;
     std::istringstream lost(command.option("lost"));
-    for (std::string one; std::getline(lost, one, ',');) request.add_lost(one);
+    for (std::string lost_host; std::getline(lost, lost_host, ',');) request.add_lost(lost_host);
     return await_response(
         cluster_->request(at, "POST", "/v1/cluster/recover", api::to_json(request)), subcommand);
   }

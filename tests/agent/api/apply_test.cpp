@@ -24,11 +24,11 @@ class ChangeTest : public test::RouterTest {
                    [&answer](const api::ApiResponse& response) { answer = response; });
     executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(5));
     for (const auto& changes : written_) {
-      for (const election::CatalogChange& one : changes) {
-        if (one.value)
-          catalog_.entries[one.key] = *one.value;
+      for (const election::CatalogChange& catalog_change : changes) {
+        if (catalog_change.value)
+          catalog_.entries[catalog_change.key] = *catalog_change.value;
         else
-          catalog_.entries.erase(one.key);
+          catalog_.entries.erase(catalog_change.key);
       }
     }
     written_.clear();
@@ -148,7 +148,8 @@ TEST_F(ChangeTest, ARenameMovesAllThatRefersToTheResourceInOneWrite) {
 }
 
 TEST_F(ChangeTest, ARenameIsRefusedIfItCouldMergeResourcesOrStrandAJob) {
-  for (const auto& one : {plain("shop", "10.0.0.11"), plain("store", "10.0.0.12")}) apply(one);
+  for (const auto& declarations : {plain("shop", "10.0.0.11"), plain("store", "10.0.0.12")})
+    apply(declarations);
   Declarations request = plain("store", "10.0.0.11");
   request.resources[0].renamed_from = {"shop"};
   EXPECT_NE(apply(request).body.find("both shop and store exist"), std::string::npos);

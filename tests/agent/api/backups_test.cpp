@@ -46,8 +46,9 @@ class BackupRequests : public test::RouterTest {
     written_.clear();
     const api::ApiResponse answer = ask("POST", "/v1/apply", test::json(request)).value();
     EXPECT_EQ(answer.status, 200) << answer.body;
-    for (const election::CatalogChange& one : written_.at(0)) {
-      if (one.key == backup_history_key("shop")) history.ParseFromString(one.value.value());
+    for (const election::CatalogChange& catalog_change : written_.at(0)) {
+      if (catalog_change.key == backup_history_key("shop"))
+        history.ParseFromString(catalog_change.value.value());
     }
     return history.lineage().empty();
   }

@@ -24,19 +24,19 @@ class CheckupTest : public testing::Test {
  protected:
   CheckupTest() {
     for (std::uint32_t id = 1; id <= 3; ++id) {
-      problems::CheckedHost& one = node(id);
-      one.row.set_id(id);
-      one.row.set_name("node" + std::to_string(id));
-      one.row.set_state(api::HostState::online);
-      one.row.set_version("0.1.0");
-      one.has_answered = one.has_report = true;
-      one.platform = {.virtualization = "kvm",
-                      .vendor = "Intel",
-                      .cpu = {"Haswell", "aes avx2"},
-                      .qemu_version = "7.2.0"};
-      one.facts.add_links()->set_mtu(1500);
-      one.facts.set_state_directory("/state");
-      doctor::GuestNetwork& network = *one.facts.add_networks();
+      problems::CheckedHost& host = node(id);
+      host.row.set_id(id);
+      host.row.set_name("node" + std::to_string(id));
+      host.row.set_state(api::HostState::online);
+      host.row.set_version("0.1.0");
+      host.has_answered = host.has_report = true;
+      host.platform = {.virtualization = "kvm",
+                       .vendor = "Intel",
+                       .cpu = {"Haswell", "aes avx2"},
+                       .qemu_version = "7.2.0"};
+      host.facts.add_links()->set_mtu(1500);
+      host.facts.set_state_directory("/state");
+      doctor::GuestNetwork& network = *host.facts.add_networks();
       network.set_name("guests");
       network.set_cidr("10.0.0.0/24");
       network.set_bridge("br0");
@@ -181,7 +181,7 @@ TEST_F(CheckupTest, OtherBondsAreJudgedByTheirMonitorAndTheTiming) {
 
 TEST_F(CheckupTest, SyncsAreJudgedAgainstTheLeases) {
   const auto measure = [&](std::uint32_t id, const std::vector<Duration>& times) {
-    for (const Duration one : times) node(id).facts.add_sync_nanoseconds(one.count());
+    for (const Duration duration : times) node(id).facts.add_sync_nanoseconds(duration.count());
   };
   measure(1, {1ms, 300ms, 2ms});
   measure(2, {80ms, 90ms, 70ms});

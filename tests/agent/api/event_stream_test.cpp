@@ -90,7 +90,7 @@ TEST_F(EventStreamTest, SharesOnePollAndStopsWithoutSubscribers) {
   EXPECT_LE(asked_.size(), 12U);
   EXPECT_EQ(count(pages.back(), "event: status\n"), 1U)
       << "a later subscriber also gets the status";
-  for (const std::uint64_t one : watching) feed_.unsubscribe(one);
+  for (const std::uint64_t subscription : watching) feed_.unsubscribe(subscription);
   executor_.run_for(30s);
   asked_.clear();
   executor_.run_for(5min);

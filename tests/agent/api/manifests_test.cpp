@@ -57,9 +57,9 @@ class ManifestTest : public test::RouterTest {
     executor_.run_until([&answer] { return answer.has_value(); }, 10s);
     writes_ = written_.size();
     for (const auto& changes : std::exchange(written_, {})) {
-      for (const election::CatalogChange& one : changes) {
-        catalog_.entries.erase(one.key);
-        if (one.value) catalog_.entries[one.key] = *one.value;
+      for (const election::CatalogChange& change : changes) {
+        catalog_.entries.erase(change.key);
+        if (change.value) catalog_.entries[change.key] = *change.value;
       }
     }
     leader_->catalog_changed(catalog_);

@@ -33,7 +33,8 @@ class GuestNetworks : public test::RouterTest {
     if (response->status == 200) return "accepted";
     const auto view = std::get<api::ErrorView>(api::from_json<api::ErrorView>(response->body));
     std::string text;
-    for (const auto& one : view.diagnostics()) text += one.field() + ": " + one.message() + "\n";
+    for (const auto& diagnostic : view.diagnostics())
+      text += diagnostic.field() + ": " + diagnostic.message() + "\n";
     return text;
   }
   std::string set(const std::string& changes) { return put(list().networks(0), changes); }

@@ -27,9 +27,9 @@ class NewVmTest : public test::RouterTest {
   }
 
   void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
-    for (const election::CatalogChange& one : changes) {
-      catalog_.entries.erase(one.key);
-      if (one.value) catalog_.entries[one.key] = *one.value;
+    for (const election::CatalogChange& change : changes) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
     }
     leader_->catalog_changed(catalog_);
     RouterTest::write(std::move(changes), std::move(done));
@@ -78,8 +78,9 @@ TEST_F(NewVmTest, ACloudImageGetsTheKeysAndTheFirstUnusedAddress) {
 TEST_F(NewVmTest, ConcurrentRequestsGetDifferentAddressesUntilTheRangeIsFull) {
   std::multiset<std::string> given;
   for (const std::string name : {"a", "b", "c", "d"}) {
-    router_.handle({"POST", "/v1/instances", body("'name': '" + name + "'")},
-                   [&](const api::ApiResponse& one) { given.insert(accepted(one).address()); });
+    router_.handle(
+        {"POST", "/v1/instances", body("'name': '" + name + "'")},
+        [&](const api::ApiResponse& response) { given.insert(accepted(response).address()); });
   }
   executor_.run_until([&] { return given.size() == 4; }, 10s);
   EXPECT_EQ(given, (std::multiset<std::string>{"10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.7"}));

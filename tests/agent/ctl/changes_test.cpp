@@ -42,9 +42,9 @@ class CtlChanging : public Ctl {
   Declarations three_resources() {
     apply("", false);
     Declarations declared = sent();
-    const Resource one = declared.resources.at(0);
+    const Resource original = declared.resources.at(0);
     for (const char* name : {"second", "third"}) {
-      declared.resources.push_back(one);
+      declared.resources.push_back(original);
       declared.resources.back().name.value = name;
     }
     script("GET /v1/status", api::StatusView{});

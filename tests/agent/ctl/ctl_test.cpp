@@ -303,14 +303,14 @@ TEST_F(Ctl, ApplySendsResourcesWithTheTypesTheyUse) {
 }
 
 TEST_F(Ctl, ApplyReportsAllErrorsOfAllFilesAndSendsNothing) {
-  const std::string one = file("a/one.yaml",
-                               "pair:\n  mine:\n    ensure: running\n    flavour: big\n"
-                               "    one: {ip: 10.77.1.11, image: a.qcow2}\n"
-                               "pairs:\n  other:\n    ensure: running\n");
+  const std::string path = file("a/one.yaml",
+                                "pair:\n  mine:\n    ensure: running\n    flavour: big\n"
+                                "    one: {ip: 10.77.1.11, image: a.qcow2}\n"
+                                "pairs:\n  other:\n    ensure: running\n");
   const std::string two = file("a/two.pp", "pair { 'second': ensure => runing, }\n");
   EXPECT_EQ(run({"apply", directory_.path + "/a", "--types", types()}), exit_usage);
-  EXPECT_NE(err_.find(one + ":4:5: "), std::string::npos) << err_;
-  EXPECT_NE(err_.find(one + ":6:1: pairs: unknown type; did you mean 'pair'?"), std::string::npos)
+  EXPECT_NE(err_.find(path + ":4:5: "), std::string::npos) << err_;
+  EXPECT_NE(err_.find(path + ":6:1: pairs: unknown type; did you mean 'pair'?"), std::string::npos)
       << err_;
   EXPECT_NE(err_.find(two + ":1:"), std::string::npos) << err_;
   EXPECT_NE(err_.find("in 2 files; nothing was changed\n"), std::string::npos) << err_;

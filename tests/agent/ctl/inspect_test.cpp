@@ -240,8 +240,8 @@ TEST(WatchTest, ReportsChangesAndProgress) {
             "  a-2 booting for more than 3 s on node1\n"
             "  a-3 booting for 0 s on node1\n");
   view.mutable_resources(0)->set_state(api::ResourceState::running);
-  for (auto& one : *view.mutable_resources(0)->mutable_instances())
-    one = instance(one.name(), "running");
+  for (auto& row : *view.mutable_resources(0)->mutable_instances())
+    row = instance(row.name(), "running");
   EXPECT_EQ(watch.update(view, 9s).size(), 3U);
   EXPECT_EQ(watch.progress(view, {}), "");
   api::StatusView alone;

@@ -19,8 +19,8 @@ api::StatusView class_status() {
 TEST(Targets, AreAnInstanceAResourceARoleOrASeat) {
   const auto names = [](const std::string& name) {
     std::string all;
-    for (const GuestTarget& one : select_targets(class_status(), name).all)
-      all += one.instance + " ";
+    for (const GuestTarget& target : select_targets(class_status(), name).all)
+      all += target.instance + " ";
     return all;
   };
   EXPECT_EQ(names("c"), "c-db-ana c-db-ben c-desk-ana ");

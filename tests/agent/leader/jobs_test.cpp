@@ -386,8 +386,8 @@ TEST(Operations, ListsOnlyTheWorkThatIsInProgress) {
                                          {"failed.qcow2", {1}, 8, 2, false, {}}};
   cluster.cloud.launches[{"web"}].cloud = "aws";
   std::string listed;
-  for (const Operation& one : find_operations(cluster, plan))
-    listed += one.kind + " " + one.subject + "; ";
+  for (const Operation& operation : find_operations(cluster, plan))
+    listed += operation.kind + " " + operation.subject + "; ";
   EXPECT_EQ(listed, "migration live; replication db; launch web; copy new.qcow2; ");
 }
 

@@ -156,7 +156,8 @@ class SnapshotJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSin
   }
   std::vector<std::string> names() const {
     std::vector<std::string> found;
-    for (const jobs::Snapshot* one : leader_->snapshots().list("")) found.push_back(one->name());
+    for (const jobs::Snapshot* snapshot : leader_->snapshots().list(""))
+      found.push_back(snapshot->name());
     return found;
   }
   const ReplicationRecord& replication() const {

@@ -333,7 +333,7 @@ TEST_F(Hostile, a_flooding_host_is_rate_limited) {
     run_for(io_, 10ms);  // An agent stays below its connection's limit of 200 messages a second.
   }
   over = true;
-  for (std::thread* one : {&first, &second, &third}) one->join();
+  for (std::thread* thread : {&first, &second, &third}) thread->join();
   EXPECT_TRUE(host_.has_logged("node2 exceeds the rate limit"));
   EXPECT_LT(resident_mib(), before + 400);
 }

@@ -70,7 +70,7 @@ struct Host {
 
   [[nodiscard]] bool has(const std::string& text) const {
     return std::any_of(received.begin(), received.end(),
-                       [&](const auto& one) { return one.second == text; });
+                       [&](const auto& entry) { return entry.second == text; });
   }
   [[nodiscard]] bool has_logged(const std::string& text) const {
     return std::any_of(logged.begin(), logged.end(), [&](const std::string& line) {

@@ -185,13 +185,13 @@ class Filler {
   template <class T>
   void fill(std::vector<T>& x) {
     x.resize(2);
-    for (T& one : x) fill(one);
+    for (T& element : x) fill(element);
   }
   template <class T>
   void fill(std::set<T>& x) {
-    T one{};
-    fill(one);
-    x.insert(one);
+    T element{};
+    fill(element);
+    x.insert(element);
   }
   template <class Key, class T>
   void fill(std::map<Key, T>& x) {
@@ -203,7 +203,7 @@ class Filler {
   }
   template <class T, std::size_t N>
   void fill(std::array<T, N>& x) {
-    for (T& one : x) fill(one);
+    for (T& element : x) fill(element);
   }
   template <class A, class B>
   void fill(std::pair<A, B>& x) {
@@ -212,7 +212,7 @@ class Filler {
   }
   template <class... T>
   void fill(std::variant<T...>& x) {
-    std::visit([&](auto& one) { fill(one); }, x);
+    std::visit([&](auto& alternative) { fill(alternative); }, x);
   }
   template <Struct T>
   void fill(T& x) {
@@ -256,7 +256,7 @@ class Dump {
   requires requires(const T& x) { x.begin(); }
   void add(const T& x) {
     out_ << "[ ";
-    for (const auto& one : x) add(one);
+    for (const auto& element : x) add(element);
     out_ << "] ";
   }
   template <class A, class B>
@@ -267,7 +267,7 @@ class Dump {
   template <class... T>
   void add(const std::variant<T...>& x) {
     out_ << '#' << x.index() << ' ';
-    std::visit([&](const auto& one) { add(one); }, x);
+    std::visit([&](const auto& alternative) { add(alternative); }, x);
   }
   template <Struct T>
   void add(const T& x) {

@@ -11,7 +11,8 @@ namespace cierzo::samples {
 // A host may report only its own instances.
 inline void make_consistent(Report& report) {
   for (Observed& observed : report.instances) observed.host = report.host;
-  for (Unfinished& one : report.unfinished) one.action = as_reported(one.action);
+  for (Unfinished& unfinished : report.unfinished)
+    unfinished.action = as_reported(unfinished.action);
 }
 
 // Returns one message of each kind, with all fields set.

@@ -150,8 +150,8 @@ TEST_F(BackupDisks, ALayerThatLinksToAFileOfTheHostIsNotMounted) {
   shell(R"(restic --no-cache restore latest --target layers; cd layers; mv db.* regular
            ln -s "$PWD/regular" link; restic --no-cache -r ../nas backup --tag crafted .)");
   std::string damage, snapshot;
-  for (const StoredSnapshot& one : repository_.snapshots(damage)) {
-    if (one.tags == Restic::Words{"crafted"}) snapshot = one.id;
+  for (const StoredSnapshot& stored : repository_.snapshots(damage)) {
+    if (stored.tags == Restic::Words{"crafted"}) snapshot = stored.id;
   }
   const auto error_of = [&](const std::string& layer) {
     const LayeredDisk disk{"crafted", snapshot, {layer}, capture_.content.size()};

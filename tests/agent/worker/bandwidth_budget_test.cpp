@@ -60,14 +60,14 @@ class Bandwidth : public ::testing::Test {
     for (; time > 0s; time -= 100ms) {
       executor_.run_for(50ms);
       for (auto& [id, host] : hosts_) {
-        for (const auto& one : host.transfers.list())
-          one->moved += one == stalled_ ? 0 : one->rate / 10;
+        for (const auto& transfer : host.transfers.list())
+          transfer->moved += transfer == stalled_ ? 0 : transfer->rate / 10;
       }
       executor_.run_for(50ms);
     }
   }
-  static double rate(const std::shared_ptr<Transfer>& one) {
-    return static_cast<double>(one->rate) / mbit;
+  static double rate(const std::shared_ptr<Transfer>& transfer) {
+    return static_cast<double>(transfer->rate) / mbit;
   }
 
   VirtualExecutor executor_;
@@ -106,7 +106,8 @@ TEST_F(Bandwidth, a_receiver_divides_its_budget_and_can_send_as_much) {
   auto first = open(1, {HostId{5}}), second = open(2, {.address = "e"});
   auto verification = open(5, {.is_download = true}), backup = open(5);
   run(3s);
-  for (const auto& one : {first, second, verification}) EXPECT_NEAR(rate(one), 80.0 / 3, 1);
+  for (const auto& transfer : {first, second, verification})
+    EXPECT_NEAR(rate(transfer), 80.0 / 3, 1);
   EXPECT_NEAR(rate(backup), 80, 1);
   second.reset();
   verification.reset();

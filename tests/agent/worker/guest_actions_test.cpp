@@ -130,7 +130,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   const auto digests = [this] {
     const auto now = seen();
     std::vector<std::string> all;
-    for (const Joined& one : now->joined) all.push_back(one.digest);
+    for (const Joined& joined : now->joined) all.push_back(joined.digest);
     return all;
   };
   const auto run = [&](ScriptKind kind, int exit_code) {

@@ -134,7 +134,7 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrLeaseEpoch) {
   wrong[1].state_id = "another";
   wrong[2].id.term = {2, HostId{1}};
   wrong[3].lease_epoch = 2;
-  for (const Command& one : wrong) worker_->handle_command(one);
+  for (const Command& wrong_command : wrong) worker_->handle_command(wrong_command);
   executor_.run_for(5s);
   EXPECT_TRUE(begun_.empty());
   EXPECT_FALSE(seen().has_value());

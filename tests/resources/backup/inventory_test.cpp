@@ -32,20 +32,21 @@ class Inventory : public ::testing::Test {
   }
   std::string complete() const {
     std::string ids;
-    for (const StoredBackup& one : find_backups(snapshots_)) ids += one.complete ? one.id : "";
+    for (const StoredBackup& backup : find_backups(snapshots_))
+      ids += backup.complete ? backup.id : "";
     return ids;
   }
   std::string expired(const KeepCounts& keep) const {
     std::string ids;
-    for (const StoredBackup& one : find_expired_backups(find_backups(snapshots_), keep))
-      ids += one.id;
+    for (const StoredBackup& backup : find_expired_backups(find_backups(snapshots_), keep))
+      ids += backup.id;
     return ids;
   }
 
   std::string newest_for(const std::string& cluster) const {
     std::string ids;
-    for (const StoredBackup& one : find_newest_backups(find_backups(snapshots_), cluster))
-      ids += one.id;
+    for (const StoredBackup& backup : find_newest_backups(find_backups(snapshots_), cluster))
+      ids += backup.id;
     return ids;
   }
 
@@ -92,9 +93,9 @@ TEST_F(Inventory, BackupsFollowARenamedResource) {
   std::string owners;
   const std::vector<BackupAlias> aliases{{"shop", "cluster", 'd', "second"},
                                          {"shop", "cluster", 'c', "first"}};
-  for (const StoredBackup& one : find_backups(snapshots_, aliases)) {
-    EXPECT_EQ(one.resource, "shop") << "a verification is stored with the original tags";
-    owners += one.id + ":" + one.owner + " ";
+  for (const StoredBackup& backup : find_backups(snapshots_, aliases)) {
+    EXPECT_EQ(backup.resource, "shop") << "a verification is stored with the original tags";
+    owners += backup.id + ":" + backup.owner + " ";
   }
   EXPECT_EQ(owners, "a:first b:first c:second d:shop A:shop ");
 }
@@ -110,7 +111,8 @@ TEST_F(Inventory, AnInterruptedBackupDoesNotCount) {
 
 TEST_F(Inventory, ABackupThatHasLostADiskDoesNotCount) {
   add_part("a", 1);
-  std::erase_if(snapshots_, [](const StoredSnapshot& one) { return one.id == "a-disk00000"; });
+  std::erase_if(snapshots_,
+                [](const StoredSnapshot& snapshot) { return snapshot.id == "a-disk00000"; });
   EXPECT_EQ(complete(), "");
 }
 
@@ -141,16 +143,16 @@ TEST_F(Inventory, TheLastVerifiedBackupIsNeverRemoved) {
 }
 
 TEST_F(Inventory, AScheduleLeavesManualForeignAndEarlierBackupsAlone) {
-  const auto stored = [](const BackupLabel& one) {
-    return find_backups({{"id", part_tags(one, {}), {}}}).at(0);
+  const auto stored = [](const BackupLabel& label) {
+    return find_backups({{"id", part_tags(label, {}), {}}}).at(0);
   };
   const PruneScope schedule{"ours", "now", true}, by_hand{"ours", "now"};
   const StoredBackup manual = stored({"a", "shop", "ours", 1, true, "now"});
   const StoredBackup earlier = stored({"a", "shop", "ours", 1, false, "before"});
   const StoredBackup foreign = stored({"a", "shop", "theirs", 1, false, "now"});
   EXPECT_TRUE(is_in_scope(stored({"a", "shop", "ours", 1, false, "now"}), schedule));
-  for (const StoredBackup& one : {manual, earlier, foreign})
-    EXPECT_FALSE(is_in_scope(one, schedule));
+  for (const StoredBackup& backup : {manual, earlier, foreign})
+    EXPECT_FALSE(is_in_scope(backup, schedule));
   EXPECT_TRUE(is_in_scope(manual, by_hand) && is_in_scope(earlier, by_hand));
   EXPECT_FALSE(is_in_scope(foreign, by_hand));
 }

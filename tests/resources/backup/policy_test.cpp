@@ -156,8 +156,8 @@ TEST(RestoredCopy, GetsOtherNamesAddressesAndMacsButNoPolicy) {
       rename_resource(copy, built_in("web"), {"test", {{"10.0.0.20", "10.0.9.9"}}, "10.0.1.1"}),
       "");
   std::vector<std::string> made;
-  for (const Instance& one : expand(copy, built_in("web")))
-    made.push_back(one.name.value + " " + one.address);
+  for (const Instance& instance : expand(copy, built_in("web")))
+    made.push_back(instance.name.value + " " + instance.address);
   EXPECT_EQ(made, (std::vector<std::string>{"test-database-1 10.0.9.9", "test-server-1 10.0.1.2",
                                             "test-server-2 10.0.1.3", "test-balancer-1 10.0.1.1"}));
   EXPECT_EQ(copy.first_mac, "");
@@ -190,10 +190,10 @@ TEST(VerificationGroups, AreTheSeatsOfALabWithUnchangedInputs) {
   EXPECT_EQ(groups[2].instances.back(), lab.instances.back());
   EXPECT_EQ(groups[2].wanted.back().start_digests, lab.wanted.back().start_digests);
   EXPECT_EQ(verification_groups(desired_web("")).at(0).instances.size(), 4U);
-  for (const Instance& one : groups[2].instances) {
-    const bool has_dependency = one.roles.front().value == "desk";
-    EXPECT_EQ(find_booted_instances(groups[2], one.name).size(), has_dependency ? 2U : 1U);
-    EXPECT_TRUE(find_booted_instances(groups[0], one.name).empty());
+  for (const Instance& instance : groups[2].instances) {
+    const bool has_dependency = instance.roles.front().value == "desk";
+    EXPECT_EQ(find_booted_instances(groups[2], instance.name).size(), has_dependency ? 2U : 1U);
+    EXPECT_TRUE(find_booted_instances(groups[0], instance.name).empty());
   }
 }
 

@@ -243,7 +243,7 @@ TEST(DomainXml, NoValueBecomesMarkup) {
     i.spec.settings["channel"] += nasty;
     input.disk_path += nasty;
     input.disk_format += nasty;
-    for (Attachment& one : input.attachments) one.bridge += nasty;
+    for (Attachment& attachment : input.attachments) attachment.bridge += nasty;
     input.virtualization += nasty;
     input.console_log += nasty;
     input.kernel = DirectKernel{nasty, nasty, nasty};

@@ -96,10 +96,11 @@ std::string chosen(const AddressingOptions& options, const std::string& seen = {
       original,
       {{"lan", "10.0.0.0/24", "br0", {}, {}}, {"wan", {}, "br1", {}, {}, true, 0, {"192.0.2.1"}}},
       options);
-  return made.error + manifests::join(made.declared, "; ", [](const Interface& one) {
-           return one.mac + " " + one.network + " " + std::to_string(one.vlan) + " " +
-                  (one.addresses.empty() ? std::string(to_string(one.addressing))
-                                         : one.addresses[0]);
+  return made.error + manifests::join(made.declared, "; ", [](const Interface& interface) {
+           return interface.mac + " " + interface.network + " " + std::to_string(interface.vlan) +
+                  " " +
+                  (interface.addresses.empty() ? std::string(to_string(interface.addressing))
+                                               : interface.addresses[0]);
          });
 }
 

@@ -32,11 +32,11 @@ Appliance appliance_of(const std::string& content) {
 }
 
 TEST(OvfHardware, a_collection_is_refused_only_with_several_vms) {
-  const std::string one = tag("VirtualSystemCollection", system_with(""));
-  EXPECT_EQ(appliance_of(one).error, "");
-  EXPECT_EQ(appliance_of(tag("VirtualSystemCollection", one)).error, "");
+  const std::string collection = tag("VirtualSystemCollection", system_with(""));
+  EXPECT_EQ(appliance_of(collection).error, "");
+  EXPECT_EQ(appliance_of(tag("VirtualSystemCollection", collection)).error, "");
   EXPECT_PRED_FORMAT2(testing::IsSubstring, "several VMs",
-                      appliance_of(one + system_with("")).error);
+                      appliance_of(collection + system_with("")).error);
 }
 
 TEST(OvfHardware, the_vm_has_the_topology_the_adapter_and_visible_sas_disks) {

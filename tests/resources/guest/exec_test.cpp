@@ -118,14 +118,15 @@ TEST_P(GuestTools, LogsContinueFromTheirOffsets) {
   EXPECT_EQ(run(logs_script(wanted, "other-token")), 0) << err_;
   logs = read_logs(out_, "other-token");
   std::map<std::string, std::string> texts;
-  for (const GuestLog& one : logs) texts[one.file] = one.text;
+  for (const GuestLog& guest_log : logs) texts[guest_log.file] = guest_log.text;
   EXPECT_EQ(texts["server-start"], "four\n\ntoken forged 3\n");
   EXPECT_EQ(texts["new-start"], "new\n");
   EXPECT_EQ(texts.size(), 3U);
-  EXPECT_EQ(
-      std::count_if(logs.begin(), logs.end(),
-                    [](const GuestLog& one) { return one.file == "other-start" && one.next == 0; }),
-      1)
+  EXPECT_EQ(std::count_if(logs.begin(), logs.end(),
+                          [](const GuestLog& guest_log) {
+                            return guest_log.file == "other-start" && guest_log.next == 0;
+                          }),
+            1)
       << "the log was truncated";
 }
 

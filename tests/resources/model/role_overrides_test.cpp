@@ -29,8 +29,9 @@ Read read(const std::string& attributes, const std::string& balancer) {
 Instance instance(const Read& read, const std::string& role) {
   const Type type = read.own_type ? *read.own_type : built_in("web");
   const auto all = expand(read.resource.value(), type);
-  const auto found = std::find_if(
-      all.begin(), all.end(), [&](const Instance& one) { return one.roles.front().value == role; });
+  const auto found = std::find_if(all.begin(), all.end(), [&](const Instance& candidate) {
+    return candidate.roles.front().value == role;
+  });
   return *found;
 }
 

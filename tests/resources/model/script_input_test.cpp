@@ -36,10 +36,10 @@ TEST(ScriptInput, HasAllRolesButItsDigestOnlySubscribedOnes) {
   EXPECT_EQ(two.environment.at("CIERZO_ATTRIBUTE_PORT"), "8080");
   EXPECT_EQ(two.environment.at("CIERZO_INDEX"), "1");
   EXPECT_NE(two.json.reveal().find("\"port\": \"8080\""), std::string::npos);
-  const std::string one = "{ips: 10.0.0.11, image: a}", more = "{ips: 10.0.0.11-12, image: a}";
-  EXPECT_NE(input(one, "balancer").digest, input(more, "balancer").digest);
-  EXPECT_EQ(input(one, "database").digest, input(more, "database").digest);
-  EXPECT_EQ(input(one, "server").digest, input(more, "server").digest);
+  const std::string single = "{ips: 10.0.0.11, image: a}", more = "{ips: 10.0.0.11-12, image: a}";
+  EXPECT_NE(input(single, "balancer").digest, input(more, "balancer").digest);
+  EXPECT_EQ(input(single, "database").digest, input(more, "database").digest);
+  EXPECT_EQ(input(single, "server").digest, input(more, "server").digest);
 }
 
 TEST(HostsFile, IsSortedByAddress) {

@@ -104,7 +104,7 @@ TEST_F(PlannedAudit, AMoveWaitsUntilTheReplicasAreHashedOrCannotBe) {
   add_host("node4");
   Replica &leaving = cluster_.host("node2").replicas.at(0),
           &staying = cluster_.host("node3").replicas.at(0);
-  for (Replica* one : {&leaving, &staying}) one->digested_for = one->generation;
+  for (Replica* replica : {&leaving, &staying}) replica->digested_for = replica->generation;
   leaving.digesting = true;
   cluster_.host("node2").drain = HostDrain::all;
   EXPECT_TRUE(run().empty());

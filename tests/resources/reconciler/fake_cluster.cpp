@@ -414,8 +414,8 @@ void FakeCluster::run(const InstanceName& name, const RunScript& work, HostId on
 }
 
 void FakeCluster::run_member_script(Observed& copy, const RunScript& work) const {
-  const auto same = [&](const Joined& one) {
-    return one.on == work.role && one.member.same_as(work.member);
+  const auto same = [&](const Joined& joined) {
+    return joined.on == work.role && joined.member.same_as(work.member);
   };
   auto known = std::find_if(copy.joined.begin(), copy.joined.end(), same);
   if (known == copy.joined.end()) {
@@ -481,8 +481,8 @@ void FakeCluster::migrate(Observed& copy, const MigrateVm& work) {
 void FakeCluster::replicate(const InstanceName& name, const Replicate& work, HostView& host) {
   using Link = ReplicaLink::State;
   Observed* vm = present(name, host.id);
-  const auto replica = std::ranges::find_if(host.replicas, [&](const Replica& one) {
-    return one.instance == name && one.generation == work.generation;
+  const auto replica = std::ranges::find_if(host.replicas, [&](const Replica& candidate) {
+    return candidate.instance == name && candidate.generation == work.generation;
   });
   const bool on_primary = work.step <= Replicate::Step::detach;
   const bool has_replica = replica != host.replicas.end();
@@ -513,8 +513,8 @@ void FakeCluster::replicate(const InstanceName& name, const Replicate& work, Hos
       made.history.generation = work.reuses;
       if (work.generations.contains(work.reuses)) {
         made.method = SyncMethod::bitmap;
-        std::erase_if(host.replicas, [&](const Replica& one) {
-          return one.instance == name && one.generation == work.reuses;
+        std::erase_if(host.replicas, [&](const Replica& candidate) {
+          return candidate.instance == name && candidate.generation == work.reuses;
         });
       }
       host.replicas.push_back(std::move(made));
@@ -557,7 +557,9 @@ void FakeCluster::perform(const Action& action) {
     run(name, *script, action.on);
   else if (const auto* copy_image = std::get_if<CopyImage>(&action.work)) {
     HostView& to = hosts_.at(action.on.value - 1);
-    std::erase_if(to.copies, [&](const ImageCopy& one) { return one.image == copy_image->image; });
+    std::erase_if(to.copies, [&](const ImageCopy& image_copy) {
+      return image_copy.image == copy_image->image;
+    });
     if (copies_take_time) {
       to.copies.push_back(
           {copy_image->image, copy_image->from, bytes_of(copy_image->content), 0, true, {}});

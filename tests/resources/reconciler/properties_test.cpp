@@ -183,9 +183,9 @@ class Chaos {
     }
     for (const Observed& seen : cluster.observed) RC_ASSERT(declared(cluster, seen.name));
     // The other hosts have capacity for every VM that can be evacuated.
-    for (const Leaving& one : made.leaving) {
-      RC_ASSERT(one.state == Leaving::State::blocked);
-      RC_ASSERT(cluster.hosts[one.host.value - 1].drain == HostDrain::keep_disks);
+    for (const Leaving& leaving : made.leaving) {
+      RC_ASSERT(leaving.state == Leaving::State::blocked);
+      RC_ASSERT(cluster.hosts[leaving.host.value - 1].drain == HostDrain::keep_disks);
     }
   }
 

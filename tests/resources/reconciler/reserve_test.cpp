@@ -57,8 +57,8 @@ class Reserve : public testing::Test {
   Counts replicas() const {
     Counts found(hosts);
     for (const auto& [name, record] : fake.disk_records) {
-      for (const RecordedReplica& one : record.replication.replicas)
-        found[one.host.value - 1] += one.in_sync;
+      for (const RecordedReplica& replica : record.replication.replicas)
+        found[replica.host.value - 1] += replica.in_sync;
     }
     return found;
   }

@@ -255,14 +255,15 @@ class Scenario {
         Value value = word(text);
         if (text.find(',') != text.npos) {
           Array all;
-          for (const std::string& one : split(text)) all.push_back(word(one));
+          for (const std::string& item : split(text)) all.push_back(word(item));
           value.data = all;
         }
         rules.push_back({name, value, {}});
       }
       if (rules.empty()) continue;
       Array addresses;
-      for (const std::string& one : split(c.option(entry.key))) addresses.push_back(word(one));
+      for (const std::string& address : split(c.option(entry.key)))
+        addresses.push_back(word(address));
       rules.push_back({"ips", Value{addresses, {}}, {}});
       rules.push_back({"image", word(c.option("image", "vm.qcow2")), {}});
       entry.value.data = rules;
@@ -309,12 +310,13 @@ class Scenario {
       text += (blocked.waiting ? "wait " : "blocked ") + blocked.instance.value + ": " +
               blocked.reason.text + "\n";
     }
-    for (const Leaving& one : plan.leaving) {
-      if (one.state == Leaving::State::in_progress) continue;
-      const bool stays = one.state == Leaving::State::blocked;
-      text += one.instance.value + (stays ? " stays on " : " waits on ") +
-              cluster_.host_name(one.host) +
-              (one.loses_disk && !stays ? ", to lose its disk" : "") + ": " + one.reason + "\n";
+    for (const Leaving& leaving : plan.leaving) {
+      if (leaving.state == Leaving::State::in_progress) continue;
+      const bool stays = leaving.state == Leaving::State::blocked;
+      text += leaving.instance.value + (stays ? " stays on " : " waits on ") +
+              cluster_.host_name(leaving.host) +
+              (leaving.loses_disk && !stays ? ", to lose its disk" : "") + ": " + leaving.reason +
+              "\n";
     }
     for (const HostId host : plan.hosts_to_fence) {
       text += "fence " + cluster_.host_name(host) + "\n";
@@ -350,10 +352,10 @@ class Scenario {
   std::string rebalance() {
     std::string text;
     for (const std::string& broken : affinity_violations(cluster_.cluster())) text += broken + "\n";
-    for (const RebalanceMove& one : cierzo::rebalance(cluster_.cluster())) {
-      text += one.move.instance.value + " from " + cluster_.host_name(one.move.from) + " to " +
-              cluster_.host_name(one.move.to) + (one.loses_disk ? ", on a new disk: " : ": ") +
-              one.reason + "\n";
+    for (const RebalanceMove& proposal : cierzo::rebalance(cluster_.cluster())) {
+      text += proposal.move.instance.value + " from " + cluster_.host_name(proposal.move.from) +
+              " to " + cluster_.host_name(proposal.move.to) +
+              (proposal.loses_disk ? ", on a new disk: " : ": ") + proposal.reason + "\n";
     }
     return text.empty() ? "nothing to move\n" : text;
   }
@@ -554,8 +556,8 @@ class Scenario {
             std::make_shared<SnapshotCatalog>(SnapshotCatalog{.names = {{"s1", "one"}}});
       } else if (name == "had") {
         host.instances_at_stop.clear();
-        for (const std::string& one : split(value))
-          host.instances_at_stop.insert(InstanceName{one});
+        for (const std::string& instance_name : split(value))
+          host.instances_at_stop.insert(InstanceName{instance_name});
       } else {
         ADD_FAILURE() << c.text;
       }
@@ -579,7 +581,8 @@ class Scenario {
     if (copy.in_progress) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
     if (!copy.in_progress)
       copy.failure = {copy.failure.count + 1, cluster_.now, "node1 sends nothing"};
-    std::erase_if(host.copies, [&](const ImageCopy& one) { return one.image == image; });
+    std::erase_if(host.copies,
+                  [&](const ImageCopy& image_copy) { return image_copy.image == image; });
     host.copies.push_back(copy);
   }
 

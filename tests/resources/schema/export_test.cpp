@@ -42,8 +42,8 @@ Stored stored(const std::string& text, const std::string& name = "m.yaml") {
   return result;
 }
 
-std::string exported(const Stored& one) {
-  return manifests::print_yaml({export_declaration(one.resource, one.type)});
+std::string exported(const Stored& record) {
+  return manifests::print_yaml({export_declaration(record.resource, record.type)});
 }
 
 // Exports the manifest's resource in both syntaxes, and reads it back without any file.

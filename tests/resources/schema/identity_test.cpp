@@ -38,12 +38,12 @@ class Identities : public ::testing::Test {
     const auto type = std::make_shared<const Type>(read.own_type.value());
     Texts errors;
     DesiredResource* before = nullptr;
-    for (DesiredResource& one : cluster_.desired) {
-      const ResourceName& name = one.resource->name;
+    for (DesiredResource& desired : cluster_.desired) {
+      const ResourceName& name = desired.resource->name;
       if (name != resource.name && name != resource.renamed_from) continue;
-      one = under_new_names(one, find_rename(*one.resource, resource, errors));
-      resource.former_names = one.resource->former_names;
-      before = &one;
+      desired = under_new_names(desired, find_rename(*desired.resource, resource, errors));
+      resource.former_names = desired.resource->former_names;
+      before = &desired;
     }
     IdentityScope scope(cluster_, {{1, {1}}, ++applies_}, salt_);
     errors = assign_identities(resource, *type, before, scope, new_disks);
@@ -57,9 +57,9 @@ class Identities : public ::testing::Test {
     // A catalog import and a restore bring the stored record back.
     EXPECT_EQ(find_record_errors(*last_.resource, *last_.type), std::vector<std::string>{});
     Texts vms;
-    for (const Instance& one : after.instances) {
-      vms.push_back(one.name.value + (one.address.empty() ? "" : " " + one.address));
-      cluster_.disk_records[one.name] = {};
+    for (const Instance& instance : after.instances) {
+      vms.push_back(instance.name.value + (instance.address.empty() ? "" : " " + instance.address));
+      cluster_.disk_records[instance.name] = {};
     }
     return vms;
   }

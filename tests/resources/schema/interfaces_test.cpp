@@ -161,7 +161,9 @@ TEST(Interfaces, ARestoredCopySharesNoAddressWithTheOriginal) {
 }
 
 TEST(Interfaces, AHostSaysWhatItsNetworksLack) {
-  const auto problem = [](const Interface& one) { return interface_problem(three_networks, one); };
+  const auto problem = [](const Interface& interface) {
+    return interface_problem(three_networks, interface);
+  };
   EXPECT_EQ(problem({{}, Addressing::dhcp}), "");
   EXPECT_EQ(problem({{}, Addressing::fixed, {"10.0.0.1", "fd00::1"}}), "");
   EXPECT_EQ(problem({"lan", Addressing::dhcp}),
@@ -248,7 +250,8 @@ TEST(Interfaces, ATestVmKeepsThemAllAndOnlyTheMainOneIsConnected) {
   const DomainInput input = firewall_domain(0);
   const std::string xml =
       isolated_xml(domain_xml(input), {"verify.r", {}, "tap", input.instance.mac});
-  for (const Interface& one : input.instance.interfaces) EXPECT_TRUE(has_text(xml, one.mac));
+  for (const Interface& interface : input.instance.interfaces)
+    EXPECT_TRUE(has_text(xml, interface.mac));
   EXPECT_FALSE(has_text(xml, "bridge")) << xml;
   const std::size_t connected = xml.find("tap0");
   EXPECT_EQ(xml.rfind("tap0"), connected);

@@ -48,10 +48,10 @@ DesiredResource admitted(const Read& read, const DesiredResource* before = nullp
 std::map<std::string, std::string> fingerprints(const DesiredResource& lab) {
   std::map<std::string, std::string> all;
   for (std::size_t i = 0; i < lab.instances.size(); ++i) {
-    const Instance& one = lab.instances[i];
-    all[one.name.value] = one.address + one.mac + spec_difference({.image = "none"}, one.spec) +
-                          lab.wanted[i].network_digest + lab.wanted[i].start_digests[0] +
-                          lab.wanted[i].checks_digest;
+    const Instance& instance = lab.instances[i];
+    all[instance.name.value] =
+        instance.address + instance.mac + spec_difference({.image = "none"}, instance.spec) +
+        lab.wanted[i].network_digest + lab.wanted[i].start_digests[0] + lab.wanted[i].checks_digest;
   }
   return all;
 }
@@ -118,8 +118,8 @@ TEST(Lab, OtherSeatsAreUntouchedByAnyChangeOfTheRoster) {
   }
   EXPECT_TRUE(after.surplus.at({"c-db-carl"}).stateful);
   std::set<std::string> addresses;
-  for (const Instance& one : after.instances) addresses.insert(one.address);
-  for (const auto& [name, one] : after.surplus) addresses.insert(one.address);
+  for (const Instance& instance : after.instances) addresses.insert(instance.address);
+  for (const auto& [name, instance] : after.surplus) addresses.insert(instance.address);
   EXPECT_EQ(addresses.size(), 8U);
 }
 

@@ -38,8 +38,8 @@ class SingleSettings : public testing::Test {
   }
   std::vector<std::string> macs() const {
     std::vector<std::string> all;
-    for (const Interface& one : interfaces_of(expand(resource_, type_).at(0)))
-      all.push_back(one.mac);
+    for (const Interface& interface : interfaces_of(expand(resource_, type_).at(0)))
+      all.push_back(interface.mac);
     return all;
   }
 

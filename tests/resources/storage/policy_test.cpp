@@ -36,13 +36,13 @@ Manifest read(const std::string& yaml, const std::string& devices = {},
   Manifest manifest;
   for (const auto& declaration : manifests::parse(yaml, "m.yaml").declarations) {
     const Type& type = types.types.at(declaration.type);
-    ResourceRead one = read_resource(declaration, type, files);
-    for (const auto& diagnostic : one.diagnostics) manifest.diagnostics += to_string(diagnostic);
-    if (!one.resource) continue;
+    ResourceRead result = read_resource(declaration, type, files);
+    for (const auto& diagnostic : result.diagnostics) manifest.diagnostics += to_string(diagnostic);
+    if (!result.resource) continue;
     manifest.resources.push_back(
-        make_desired(std::make_shared<const Resource>(*one.resource),
-                     std::make_shared<const Type>(one.own_type.value_or(type))));
-    manifest.places.push_back(one.places);
+        make_desired(std::make_shared<const Resource>(*result.resource),
+                     std::make_shared<const Type>(result.own_type.value_or(type))));
+    manifest.places.push_back(result.places);
   }
   return manifest;
 }

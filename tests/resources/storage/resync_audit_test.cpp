@@ -113,8 +113,8 @@ struct OneCopy : DiskCopies {
   void with_writes_held(const std::function<void()>& work) override { work(); }
   std::string save(const std::vector<BlockRepair>&) override { return {}; }
   void write(const std::vector<BlockRepair>& repairs) override {
-    for (const BlockRepair& one : repairs) {
-      if (!loses_writes) data = changed(data, one.block.offset, *one.contents[one.right]);
+    for (const BlockRepair& repair : repairs) {
+      if (!loses_writes) data = changed(data, repair.block.offset, *repair.contents[repair.right]);
     }
   }
   std::string data;

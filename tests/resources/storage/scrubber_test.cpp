@@ -64,9 +64,9 @@ class ScrubberTest : public testing::Test, protected DiskCopies {
   void write(const std::vector<BlockRepair>& repairs) override {
     EXPECT_TRUE(is_held_);
     EXPECT_GE(saved_.size(), repairs.size());
-    for (const BlockRepair& one : repairs) {
+    for (const BlockRepair& repair : repairs) {
       if (!loses_writes_)
-        blocks_[one.block.offset].assign(one.contents.size(), one.contents[one.right]);
+        blocks_[repair.block.offset].assign(repair.contents.size(), repair.contents[repair.right]);
     }
   }
 

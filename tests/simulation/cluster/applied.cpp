@@ -83,8 +83,8 @@ const Applied& applied(const std::string& manifest) {
 
 Applied with_stored_names(const Applied& asked, const ClusterState& cluster) {
   Applied made{asked.body, {}, {}, {}, asked.errors, {}};
-  for (const DesiredResource& one : asked.resources) {
-    Resource resource = *one.resource;
+  for (const DesiredResource& desired : asked.resources) {
+    Resource resource = *desired.resource;
     const DesiredResource* stored = cluster.find_desired(resource.name);
     if (stored == nullptr) stored = cluster.find_desired(resource.renamed_from);
     ClusterState renamed = cluster;
@@ -94,9 +94,9 @@ Applied with_stored_names(const Applied& asked, const ClusterState& cluster) {
         other = under_new_names(other, find_rename(*other.resource, resource, ignored));
     }
     IdentityScope scope(renamed);
-    ignored =
-        assign_identities(resource, *one.type, renamed.find_desired(resource.name), scope, false);
-    add_names(resource, *one.type, made);
+    ignored = assign_identities(resource, *desired.type, renamed.find_desired(resource.name), scope,
+                                false);
+    add_names(resource, *desired.type, made);
   }
   return made;
 }

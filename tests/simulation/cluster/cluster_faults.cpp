@@ -248,10 +248,10 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
       return add(fault::BreakLinks{some_primary});
     case 2:
       add(fault::HangLinks{host, true});
-      return repair([](HostId one) { return fault::HangLinks{one, false}; });
+      return repair([](HostId target) { return fault::HangLinks{target, false}; });
     case 3:
       add(fault::FillReplicas{some_replica, true});
-      return repair([](HostId one) { return fault::FillReplicas{one, false}; });
+      return repair([](HostId target) { return fault::FillReplicas{target, false}; });
     case 4:
       add(fault::FailDisk{name, true});
       return faults.push_back({until, fault::FailDisk{name, false}});
@@ -262,7 +262,7 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
       return faults.push_back({until, fault::Heal{}});
     case 7:
       add(fault::FreezeHost{host});
-      return repair([](HostId one) { return fault::ThawHost{one}; });
+      return repair([](HostId target) { return fault::ThawHost{target}; });
     case 8:
       return add(fault::RestartAgent{random.chance(0.5) ? current_leader : host, 5ms});
     case 9:
@@ -273,13 +273,13 @@ void add_replication_fault(Random& random, unsigned hosts, const InstanceName& n
     case 11:
       until += simulated_hung_disk_timeout - 1s;  // It often wakes up just as its VMs fail over.
       add(fault::HangDisk{host, true, random.chance(0.5)});
-      return repair([](HostId one) { return fault::HangDisk{one, false}; });
+      return repair([](HostId target) { return fault::HangDisk{target, false}; });
     case 12:
       add(fault::LeaveSpace{host, random.chance(0.3) ? 0U : 256U << 20});
-      return repair([](HostId one) { return fault::LeaveSpace{one}; });
+      return repair([](HostId target) { return fault::LeaveSpace{target}; });
     default:
       add(fault::PowerCut{host});
-      return repair([](HostId one) { return fault::Boot{one}; });
+      return repair([](HostId target) { return fault::Boot{target}; });
   }
 }
 

@@ -44,8 +44,8 @@ std::string manifest(const Declared& declared, bool running) {
     for (unsigned i = first; i < end; ++i) {
       list += (list.empty() ? "/shared/" : ", /shared/") + block + std::to_string(10 + i);
     }
-    const bool one = std::string(key) == "image";
-    return std::string(", ") + key + ": " + (one ? list : "[" + list + "]") + end_of_role;
+    const bool is_single = std::string(key) == "image";
+    return std::string(", ") + key + ": " + (is_single ? list : "[" + list + "]") + end_of_role;
   };
   std::string text = std::string(shape.type) + ":\n  " + name_of(declared) +
                      ":\n    ensure: " + (running ? "running" : "stopped") + "\n" +

@@ -398,7 +398,7 @@ const std::vector<DirectedCluster>& directed_clusters() {
   static const std::vector<DirectedCluster> all = [] {
     std::vector<DirectedCluster> joined = directed_replication();
     joined.insert(joined.begin(), others.begin(), others.end());
-    for (const DirectedCluster& one : directed_release()) joined.push_back(one);
+    for (const DirectedCluster& directed : directed_release()) joined.push_back(directed);
     return joined;
   }();
   return all;

@@ -158,9 +158,9 @@ std::string Operator::could_leave() const {
   const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return "no leader";
   std::string names;
-  for (const Leaving& one : plan(leader->cluster()).leaving) {
-    if (one.state != Leaving::State::blocked)
-      names += one.instance.value + " (" + one.reason + ") ";
+  for (const Leaving& leaving : plan(leader->cluster()).leaving) {
+    if (leaving.state != Leaving::State::blocked)
+      names += leaving.instance.value + " (" + leaving.reason + ") ";
   }
   return names;
 }

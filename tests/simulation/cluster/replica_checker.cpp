@@ -64,8 +64,8 @@ std::string find_missing_redundancy(Simulator& cluster) {
         return host.id != *primary && cluster.is_up(host.id) && host.drain == HostDrain::no;
       });
       const int wanted = instance.replication.copies - 1;
-      const auto is_attached = [&](const Replica& one) {
-        return one.complete && vm.attached.contains(one.generation);
+      const auto is_attached = [&](const Replica& candidate) {
+        return candidate.complete && vm.attached.contains(candidate.generation);
       };
       if (spares < wanted) continue;
       if (std::ssize(own) == wanted && std::ranges::all_of(own, is_attached)) continue;

@@ -25,8 +25,8 @@ class Ways::End : public MigrationTunnel {
     std::erase_if(ways_.open_, [&](const auto& way) {
       return way.second.who == who && (way.second.from == host_ || way.second.to == host_);
     });
-    std::erase_if(ways_.admitted_, [&](const auto& one) {
-      return std::get<0>(one) == host_ && std::get<2>(one) == who;
+    std::erase_if(ways_.admitted_, [&](const auto& admission) {
+      return std::get<0>(admission) == host_ && std::get<2>(admission) == who;
     });
   }
 
@@ -47,7 +47,7 @@ std::optional<HostId> Ways::reach(const std::string& way) {
 void Ways::lose(HostId host) {
   std::erase_if(open_,
                 [&](const auto& way) { return way.second.from == host || way.second.to == host; });
-  std::erase_if(admitted_, [&](const auto& one) { return std::get<0>(one) == host; });
+  std::erase_if(admitted_, [&](const auto& admission) { return std::get<0>(admission) == host; });
 }
 
 std::unique_ptr<MigrationTunnel> Ways::tunnel(HostId of) {

@@ -218,9 +218,9 @@ class Run {
 std::vector<std::string> run_year(std::uint64_t seed, bool trace) {
   std::vector<std::vector<year_run::Size>> sizes;
   for (const unsigned weeks : {28U, 52U}) {
-    year_run::Run one(seed, trace);
-    sizes.push_back(one.execute(weeks));
-    if (!one.failures().empty()) return one.failures();
+    year_run::Run run(seed, trace);
+    sizes.push_back(run.execute(weeks));
+    if (!run.failures().empty()) return run.failures();
   }
   std::vector<std::string> grown;
   for (std::size_t i = 0; i < sizes[0].size(); ++i) {

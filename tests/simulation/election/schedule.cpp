@@ -270,8 +270,8 @@ class Schedule {
     };
   }
 
-  std::set<HostId> half_with(HostId one) {
-    std::set<HostId> half{one};
+  std::set<HostId> half_with(HostId host) {
+    std::set<HostId> half{host};
     for (const Member& member : sim_.members())
       if (random_.chance(0.5)) half.insert(member.id);
     return half;

@@ -53,8 +53,8 @@ void FakeDisks::list(DiskInventory& disks) const {
     disks.overlays[name] = overlay.use;
     disks.facts[name] = {image_bytes, overlay.stateful};
   }
-  for (const Retained& one : retained) {
-    if (mounted.at(one.listed.storage_class)) disks.retained.push_back(one.listed);
+  for (const Retained& disk : retained) {
+    if (mounted.at(disk.listed.storage_class)) disks.retained.push_back(disk.listed);
   }
   const DiskSpace space{disk_space_bytes,
                         free_bytes - std::min(free_bytes, retained.size() * retained_bytes)};
@@ -73,9 +73,9 @@ void FakeDisks::require_mounted(const std::string& storage_class) const {
 void FakeDisks::move(const InstanceName& name, const MoveDisk& move) {
   require_mounted(move.storage_class);
   ++changes;
-  for (Retained& one : retained) {
-    if (one.listed.id == move.retained)
-      one.listed.storage_class = one.overlay.use.storage_class = move.storage_class;
+  for (Retained& disk : retained) {
+    if (disk.listed.id == move.retained)
+      disk.listed.storage_class = disk.overlay.use.storage_class = move.storage_class;
   }
   if (!move.retained.empty()) return;
   DiskUse& use = overlays.at(name).use;
@@ -93,11 +93,11 @@ InstanceDisks FakeDisks::describe(const InstanceName& name) const {
   InstanceDisks disks;
   if (overlays.contains(name) && !has_incoming_migration(name))
     disks.current = describe_overlay(overlays.at(name));
-  for (const Retained& one : retained) {
-    if (one.listed.instance != name) continue;
-    DiskSet& set = disks.retained.emplace_back(describe_overlay(one.overlay));
-    set.id = one.listed.id;
-    set.cause = one.cause;
+  for (const Retained& disk : retained) {
+    if (disk.listed.instance != name) continue;
+    DiskSet& set = disks.retained.emplace_back(describe_overlay(disk.overlay));
+    set.id = disk.listed.id;
+    set.cause = disk.cause;
   }
   return disks;
 }
@@ -113,8 +113,8 @@ FakeDisks::Overlay FakeDisks::make_root(const InstanceName& name, const std::str
 }
 
 FakeDisks::Overlay FakeDisks::take_retained(const InstanceName& name, const std::string& id) {
-  const auto found = std::ranges::find_if(retained, [&](const Retained& one) {
-    return one.listed.instance == name && one.listed.id == id;
+  const auto found = std::ranges::find_if(retained, [&](const Retained& disk) {
+    return disk.listed.instance == name && disk.listed.id == id;
   });
   Overlay overlay = std::move(found->overlay);
   retained.erase(found);
@@ -305,8 +305,8 @@ void FakeDisks::prepare_incoming_migration(const Instance& instance, const Image
 }
 
 Outcome FakeDisks::purge(const InstanceName& instance, const std::string& id) {
-  const auto is_it = [&](const Retained& one) {
-    return one.listed.instance == instance && one.listed.id == id;
+  const auto is_it = [&](const Retained& disk) {
+    return disk.listed.instance == instance && disk.listed.id == id;
   };
   return std::erase_if(retained, is_it) > 0 ? Outcome{} : no_such_disk(instance, id);
 }

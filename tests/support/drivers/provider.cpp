@@ -184,11 +184,11 @@ bool FakeProvider::answers(const InstanceName& name, const Vm& vm) const {
 std::vector<ObservedInterface> FakeProvider::learn_leases(Vm& vm) const {
   const bool asks = vm.asks_for_leases && vm.answers_from && *vm.answers_from <= now_();
   std::vector<ObservedInterface> all;
-  for (const Interface& one : vm.metadata.interfaces.all) {
-    const auto last = static_cast<std::uint32_t>(parse_mac(one.mac).value_or(0) & 0xfff);
-    if (asks && one.addressing == Addressing::dhcp)
-      vm.leases[one.mac] = {print_ipv4(0x0a018000 | last), 3600};
-    all.push_back({one.mac, value_or(vm.leases, one.mac)});
+  for (const Interface& interface : vm.metadata.interfaces.all) {
+    const auto last = static_cast<std::uint32_t>(parse_mac(interface.mac).value_or(0) & 0xfff);
+    if (asks && interface.addressing == Addressing::dhcp)
+      vm.leases[interface.mac] = {print_ipv4(0x0a018000 | last), 3600};
+    all.push_back({interface.mac, value_or(vm.leases, interface.mac)});
   }
   return all;
 }
@@ -849,8 +849,8 @@ std::optional<SpaceReadings> FakeProvider::measure_space() {
   };
   if (space_left_) {
     for (const auto& [name, vm] : vms_) add({name}, !vm.paused && !vm.stopped);
-    for (const Replica& one : replication_->replicas())
-      add({one.instance, one.generation}, one.port != 0);
+    for (const Replica& replica : replication_->replicas())
+      add({replica.instance, replica.generation}, replica.port != 0);
   }
   return SpaceReadings{{"", reading}};
 }

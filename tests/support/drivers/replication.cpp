@@ -70,9 +70,9 @@ Outcome FakeReplication::change_link(const InstanceName& name, const Replicate& 
   }
   if (vm->stopped) return {FailureKind::timeout, "the VM's process does not respond"};
   Link* const link = find_value(vm->links, step.generation);
-  const auto is_other = [&](const auto& one) {
-    return one.first != step.generation &&
-           (one.second.state != LinkIs::attached ||
+  const auto is_other = [&](const auto& entry) {
+    return entry.first != step.generation &&
+           (entry.second.state != LinkIs::attached ||
             (step.step == ReplicaStep::copy && step.method == SyncMethod::full));
   };
   Outcome outcome;
@@ -110,8 +110,8 @@ void FakeReplication::leave_parked(const InstanceName& name, Vm& vm) {
 
 void FakeReplication::detach(const InstanceName& name, Vm& vm, const Replicate& step,
                              bool halfway) {
-  const auto leaves = [&](const auto& one) { return is_detached_by(step, one.first); };
-  const auto holds = [](const auto& one) { return one.second.holds_writes; };
+  const auto leaves = [&](const auto& entry) { return is_detached_by(step, entry.first); };
+  const auto holds = [](const auto& entry) { return entry.second.holds_writes; };
   if (std::ranges::none_of(vm.links, leaves)) return;
   if (!is_mutated(Mutation::rule_25_13_dropped_replica))
     host_.migration_->abort_jobs_for_replica_detach(name);
@@ -573,7 +573,7 @@ void FakeReplication::forget_links() {
   const std::lock_guard lock(host_.mutex_);
   for (auto& [name, vm] : host_.vms_) {
     vm.known.reset();
-    std::erase_if(vm.links, [](const auto& one) { return one.second.state <= LinkIs::hashed; });
+    std::erase_if(vm.links, [](const auto& entry) { return entry.second.state <= LinkIs::hashed; });
   }
   for (auto& [key, stored] : replicas_) stored.listed.preparing = false;
 }

@@ -286,9 +286,10 @@ TEST_F(DisksTest, the_disks_of_an_unmounted_directory_are_listed_but_unusable) {
   first.prepare(name_, first.find("a.qcow2"), false, incarnation_);
   point_to(here);
   const TestDisks next(directory_ / "images", directory_ / "state");
-  for (const TestDisks* one : {&first, &next}) {
-    EXPECT_EQ(names(one->overlays()), std::vector<InstanceName>{name_});
-    EXPECT_THROW(one->prepare(name_, one->find("a.qcow2"), false, incarnation_), Refused);
+  for (const TestDisks* host_disks : {&first, &next}) {
+    EXPECT_EQ(names(host_disks->overlays()), std::vector<InstanceName>{name_});
+    EXPECT_THROW(host_disks->prepare(name_, host_disks->find("a.qcow2"), false, incarnation_),
+                 Refused);
   }
   EXPECT_TRUE(fs::is_empty(here));
   // Without its notes, the host must not claim to know its disks.

@@ -117,7 +117,7 @@ TEST_F(StorageClassesTest, ACrashAtAnyStepOfAMoveLeavesOneWholeDisk) {
     found_in.insert(use().storage_class);
     ASSERT_TRUE(content() == before);
     EXPECT_EQ(std::ranges::count(disks_->classes().list(""), fs::path("db-1.qcow2"),
-                                 [](const fs::path& one) { return one.filename(); }),
+                                 [](const fs::path& file) { return file.filename(); }),
               1);
     storage().move(name_, {});
   }

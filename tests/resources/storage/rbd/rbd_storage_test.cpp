@@ -602,7 +602,8 @@ class RbdWithSnapshot : public Rbd {
   }
   bool all_have(std::uint64_t value) {
     const std::lock_guard lock(ceph.mutex);
-    return std::ranges::all_of(images, [&](auto& one) { return ceph.data[one].at(0) == value; });
+    return std::ranges::all_of(
+        images, [&](auto& image_name) { return ceph.data[image_name].at(0) == value; });
   }
   RollBackDisk rollback(bool takes_over = false) {
     return {"00000001", id, {"data"}, true, next(), takes_over};

@@ -77,7 +77,7 @@ class LocalSnapshotsTest : public testing::Test {
     storage_->list(inventory);
     return list_snapshot_holders(
         *disks_, inventory, replicas_->list(inventory.classes),
-        [&](const Replica& one) { return replicas_->directory_of(name_, one.generation); });
+        [&](const Replica& replica) { return replicas_->directory_of(name_, replica.generation); });
   }
 
   const InstanceName name_{"db-main-1"};

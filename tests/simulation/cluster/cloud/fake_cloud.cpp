@@ -161,7 +161,8 @@ CloudReply FakeCloud::list(const Cloud&, const std::string& owner) {
 
 CloudReply FakeCloud::terminate(const Cloud&, const std::string& id) {
   if (auto refused = refusal("terminate", faults)) return *refused;
-  const auto vm = std::ranges::find(vms_, id, [](const Vm& one) { return one.seen.id; });
+  const auto vm =
+      std::ranges::find(vms_, id, [](const Vm& candidate) { return candidate.seen.id; });
   if (vm == vms_.end() || now_() < vm->listed_from) return {CloudError::unknown, "not found"};
   if (vm->foreign) fail_("rule 26: the foreign instance " + id + " was terminated");
   halt(*vm, "Client.UserInitiatedShutdown");

@@ -113,8 +113,9 @@ class StorageWorld {
     if (!is_current(client.images.at(""))) fail("a late command took the disks of a starting VM");
   }
   bool is_current(const std::string& image) {
-    return std::ranges::any_of(rbd::read_index(ceph_.metadata["cierzo.index"]).disks,
-                               [&](auto& one) { return images_of(one.second).contains(image); });
+    return std::ranges::any_of(
+        rbd::read_index(ceph_.metadata["cierzo.index"]).disks,
+        [&](auto& entry) { return images_of(entry.second).contains(image); });
   }
 
   bool freezes_now(HostId host) {

@@ -170,8 +170,8 @@ TEST_F(Clusters, every_rule_of_recovery_and_promotion_has_a_schedule) {
         !rule.starts_with("35-"))
       continue;
     const auto& all = directed_clusters();
-    EXPECT_TRUE(std::any_of(all.begin(), all.end(), [&](const auto& one) {
-      return one.rule == rule;
+    EXPECT_TRUE(std::any_of(all.begin(), all.end(), [&](const auto& violation) {
+      return violation.rule == rule;
     })) << rule;
   }
 }

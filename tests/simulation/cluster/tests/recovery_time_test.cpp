@@ -48,7 +48,9 @@ class RecoveryTime : public testing::Test {
     const Time began = cluster.now();
     cluster.inject(fault::PowerCut{host});
     cluster.run_for(2s);  // Until then, the instances may still be shown as running.
-    const auto runs = [](const auto& one) { return one.state() == api::InstanceState::running; };
+    const auto runs = [](const auto& instance) {
+      return instance.state() == api::InstanceState::running;
+    };
     while (!std::ranges::all_of(status().resources(0).instances(), runs) &&
            cluster.now() < began + 1min) {
       cluster.run_for(100ms);
