@@ -137,7 +137,8 @@ class StartComparison:
         with concurrent.futures.ThreadPoolExecutor(len(domains)) as pool:
             began = time.monotonic()
             created = list(pool.map(
-                lambda one: self.watch.connections[one[0]].createXML(one[1]), domains))
+                lambda definition: self.watch.connections[definition[0]].createXML(definition[1]),
+                domains))
             took = self.watch.last_started(len(domains)) - began
             list(pool.map(lambda domain: domain.destroy(), created))
         self.wait_until_empty()

@@ -147,7 +147,7 @@ def measure(programs, rounds=3):
                 runs.setdefault(side, []).append(time_migration(name, target, move))
             sides.reverse()
             source, target = target, source
-    result = {side: {key: round(statistics.median(one[key] for one in figures), 2)
+    result = {side: {key: round(statistics.median(figure[key] for figure in figures), 2)
                      for key in figures[0]} for side, figures in runs.items()}
     ratio = result["cierzo"]["mib_per_second"] / result["libvirt_tls"]["mib_per_second"]
     return {"migration_ratio": round(ratio, 2), **result}

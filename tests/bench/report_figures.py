@@ -27,14 +27,14 @@ def merge(results, runs):
 
     Lists are united, and a text comes from the first run that has it.
     """
-    results = [one for one in results if one is not None]
+    results = [result for result in results if result is not None]
     if not results:
         return None
     if isinstance(results[0], dict):
-        keys = dict.fromkeys(key for one in results for key in one)
-        return {key: merge([one.get(key) for one in results], runs) for key in keys}
+        keys = dict.fromkeys(key for result in results for key in result)
+        return {key: merge([result.get(key) for result in results], runs) for key in keys}
     if isinstance(results[0], list):
-        return list({repr(item): item for one in results for item in one}.values())
+        return list({repr(item): item for result in results for item in result}.values())
     return results[0] if isinstance(results[0], str) else Figure(results, runs)
 
 
@@ -58,6 +58,7 @@ def verdict(figure, limit, at_least=False):
     """Names a goal, which is met only if every run meets it. Returns None without a limit."""
     if limit is None:
         return None
-    missed = remark("**missed**", figure, lambda one: one < limit if at_least else one > limit)
+    missed = remark("**missed**", figure,
+                    lambda value: value < limit if at_least else value > limit)
     outcome = missed or ("met" if values_of(figure) else "not measured")
     return f"at {'least' if at_least else 'most'} {limit}: {outcome}"

@@ -35,7 +35,7 @@ def peers(result):
     names = ("cierzo", "pacemaker", "etcd")
 
     def costs(key, name, digits):
-        return [unit(idle.get(one, {}).get(key), name, digits) for one in names]
+        return [unit(idle.get(product, {}).get(key), name, digits) for product in names]
     rows = [
         ["startup of three hosts, until a leader is elected",
          *(unit(start.get(name + "_s"), "s", 2) for name in names)],
@@ -217,8 +217,8 @@ def scale(result):
             ("leader_cpu_percent", "idle CPU of the leader", "%", 2),
             ("failover_s", "a non-voter fails, until its failover is ordered", "s", 2),
             ("leader_failover_s", "the same for the leader", "s", 2)]
-    return [*table(["", *(f"{one['hosts']} hosts, {one['vms']:,} VMs" for one in both)],
-                   [[what, *(unit(one[key], name, digits) for one in both)]
+    return [*table(["", *(f"{run['hosts']} hosts, {run['vms']:,} VMs" for run in both)],
+                   [[what, *(unit(run[key], name, digits) for run in both)]
                     for key, what, name, digits in rows]), "",
             f"Both clusters have {both[0]['voters']} voters. The goals are for the large one.", "",
             *goals(result, [

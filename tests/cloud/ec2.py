@@ -235,7 +235,7 @@ class Ec2:
         if key_id in self.denied_keys:
             return error(401, "AuthFailure", "The credentials could not be validated")
         with self._lock:
-            hidden = [one["id"] for one in self._launches.values() if time.monotonic() < one["visible"]]
+            hidden = [launch["id"] for launch in self._launches.values() if time.monotonic() < launch["visible"]]
             if self.throttled > 0:
                 self.throttled -= 1
                 return error(503, "RequestLimitExceeded", "Request limit exceeded.")
@@ -258,7 +258,8 @@ class Ec2:
         """moto makes no spot request for RunInstances, and never announces an interruption."""
         if action == "DescribeSpotInstanceRequests":
             items = "".join("<item><status><code>marked-for-termination</code></status>"
-                            f"<instanceId>{one}</instanceId></item>" for one in self.announced)
+                            f"<instanceId>{instance_id}</instanceId></item>"
+                            for instance_id in self.announced)
             return f"<{action}Response><spotInstanceRequestSet>{items}</spotInstanceRequestSet></{action}Response>"
         for launch in self._launches.values():
             if b"MarketType=spot" in launch["request"]:

@@ -102,7 +102,7 @@ class Services:
             self._save(cache)
         self.project = self.call("identity", "GET", "/auth/projects")["projects"][0]["id"]
         # The first request to a service loads much of its code.
-        self.images = {one["name"]: one["id"] for one in self.call("image", "GET", "/images")["images"]}
+        self.images = {image["name"]: image["id"] for image in self.call("image", "GET", "/images")["images"]}
         self.network = self.call("network", "GET", "/networks?name=lab")["networks"][0]["id"]
         self.call("compute", "GET", "/servers/detail")
 

@@ -104,8 +104,8 @@ def test_the_next_type_and_subnet_are_tried_at_once(cluster, ec2, measured):
     began = time.monotonic()
     cluster.agentctl(leader, "scale", "farm", "node=2", "--no-wait")
     wait_for_nodes(cluster, ec2, 2)
-    tried = [(at, one) for at, one in ec2.calls[first:] if one["Action"] == "RunInstances"]
-    assert [(one["InstanceType"], one["SubnetId"]) for _, one in tried] == [
+    tried = [(at, call) for at, call in ec2.calls[first:] if call["Action"] == "RunInstances"]
+    assert [(call["InstanceType"], call["SubnetId"]) for _, call in tried] == [
         ("c5.large", ec2.subnets[0]), ("c5.large", ec2.subnets[1]), ("m5.large", ec2.subnets[0])]
     measured.append(f"from `agentctl scale` to the launch call: {tried[0][0] - began:.2f} s")
     measured.append(f"from one lack of capacity to the next call: {tried[1][0] - tried[0][0]:.2f} s")

@@ -47,11 +47,12 @@ class Driver:
 
     def listed(self, kind="instances"):
         """Returns the instances that are not terminated, or the attachments."""
-        return [one for one in self.call("list", self.owner)[kind] if one.get("state") != "terminated"]
+        return [item for item in self.call("list", self.owner)[kind] if item.get("state") != "terminated"]
 
     def wait_for(self, *states):
         """Waits until the instances have these states, and returns them."""
-        wait_until(lambda: tuple(one["state"] for one in self.listed()) == states, 90, f"they are {states}", poll=1)
+        wait_until(lambda: tuple(instance["state"] for instance in self.listed()) == states, 90,
+                   f"they are {states}", poll=1)
         return self.listed()
 
     def remove_all(self):
@@ -153,7 +154,8 @@ def test_an_instance_is_listed_for_its_owner_until_it_is_terminated(driver):
     assert (seen["id"], seen["owner"], seen["token"]) == (launched, driver.owner, driver.token)
     assert seen["endpoint"] and seen["zone"]
     assert driver.call("verify", driver.owner)["instances"] == [seen]
-    assert all(one["in_use"] and one["token"] == driver.token for one in driver.listed("attachments"))
+    assert all(attachment["in_use"] and attachment["token"] == driver.token
+               for attachment in driver.listed("attachments"))
     other = driver.call("list", driver.owner[:-1])
     assert other["instances"] == other["attachments"] == []
     driver.remove_all()
@@ -164,7 +166,7 @@ def test_an_instance_is_listed_for_its_owner_until_it_is_terminated(driver):
 def test_a_lost_reply_is_unknown_and_the_listing_has_its_one_instance(driver):
     driver.lose_launch_replies()
     driver.launch(error="unknown")
-    assert [one["token"] for one in driver.listed()] == [driver.token]
+    assert [instance["token"] for instance in driver.listed()] == [driver.token]
     driver.wait_for("running")
     driver.remove_all()
     assert driver.leftovers() == []
@@ -189,17 +191,17 @@ def test_an_unknown_id_is_gone_only_if_listings_have_no_delay(driver):
 def test_without_access_every_call_is_refused(driver, fault, text):
     with contextlib.closing(type(driver)(driver.cloud, **fault)) as broken:
         texts = [broken.call(call, "x", error="refused")["text"] for call in ("verify", "list", "terminate")]
-        for one in (*texts, broken.launch(error="refused")):
-            assert text in one and "not-the-secret" not in one
+        for message in (*texts, broken.launch(error="refused")):
+            assert text in message and "not-the-secret" not in message
 
 
 def test_ids_work_like_names_and_listings_have_several_pages(nova):
     for _ in range(4):
         nova.launch(image=nova.cloud.services.images[nova.image], size="2")
-    endpoints = {one["endpoint"] for one in nova.wait_for(*["running"] * 4)}
-    assert endpoints == {one["floating_ip_address"] for one in nova.cloud.floating_ips()}
+    endpoints = {instance["endpoint"] for instance in nova.wait_for(*["running"] * 4)}
+    assert endpoints == {address["floating_ip_address"] for address in nova.cloud.floating_ips()}
     assert len(nova.listed("attachments")) == 8
-    assert {"/servers/detail", "/ports"} <= {one.path for one in nova.cloud.calls if "marker=" in one.target}
+    assert {"/servers/detail", "/ports"} <= {call.path for call in nova.cloud.calls if "marker=" in call.target}
 
 
 def test_an_ambiguous_or_unknown_name_is_refused(nova):
@@ -231,7 +233,8 @@ def test_servers_that_failed_or_were_powered_off_have_halted(nova):
     nova.wait_for("running")
     nova.cloud.call("compute", "POST", f"/servers/{server}/action", {"os-stop": None})
     nova.launch(size=openstack_cloud.HUGE_FLAVOR)
-    assert {one["reason"][:20]: one["lacked_capacity"] for one in nova.wait_for("halted", "halted")} == {
+    assert {instance["reason"][:20]: instance["lacked_capacity"]
+            for instance in nova.wait_for("halted", "halted")} == {
         "SHUTOFF": False, "ERROR: No valid host": True}
     nova.remove_all()
     assert nova.leftovers() == []
@@ -243,8 +246,9 @@ def test_a_server_is_deleted_during_its_build_but_not_without_its_tag(nova):
     nova.wait_for("running")
     nova.cloud.call("compute", "DELETE", f"/servers/{kept}/tags")
     nova.call("terminate", kept)
-    assert [(one["id"], one["OS-EXT-STS:task_state"]) for one in nova.cloud.servers()] == [(kept, None)]
-    assert all(one["in_use"] == (one["token"] == nova.token) for one in nova.listed("attachments"))
+    assert [(server["id"], server["OS-EXT-STS:task_state"]) for server in nova.cloud.servers()] == [(kept, None)]
+    assert all(attachment["in_use"] == (attachment["token"] == nova.token)
+               for attachment in nova.listed("attachments"))
 
 
 def test_a_server_that_has_lost_its_floating_ip_has_no_endpoint(nova):
@@ -257,7 +261,7 @@ def test_a_server_that_has_lost_its_floating_ip_has_no_endpoint(nova):
 
 def test_a_token_is_reused_until_it_is_rejected(nova):
     def logins():
-        return sum(one.service == "identity" for one in nova.cloud.calls)
+        return sum(call.service == "identity" for call in nova.cloud.calls)
 
     def spoil_first_token(request):
         if request.path == "/servers" and logins() == 1:

@@ -51,7 +51,7 @@ class Farm:
             known = [row["cloud"]["id"] for row in rows]
             if [row["state"] for row in rows] != ["booting"] * count or without in known:
                 return False
-            servers = {one["id"]: one["status"] for one in self.openstack.servers()}
+            servers = {server["id"]: server["status"] for server in self.openstack.servers()}
             holders = sorted(port["device_id"] for port in self.openstack.ports())
             return servers == dict.fromkeys(known, "ACTIVE") and holders == sorted(known) and known
         return self.cluster.wait_until(agree, 120, f"exactly {count} servers exist", poll=0.5)
@@ -87,8 +87,8 @@ def farm_fixture(declared, openstack):
     """Ends the faults of each test, and checks that no tunnel key was sent to Nova twice."""
     yield declared
     openstack.heal()
-    sent = [json.loads(one.body)["server"]["user_data"] for one in openstack.calls
-            if f"{one.method} {one.path}" == CREATE_SERVER]
+    sent = [json.loads(call.body)["server"]["user_data"] for call in openstack.calls
+            if f"{call.method} {call.path}" == CREATE_SERVER]
     assert len(sent) == len(set(sent))
 
 
@@ -164,7 +164,7 @@ def test_a_third_launch_waits_for_its_turn(farm, openstack):
     farm.resize(1)
     earlier = len(openstack.calls)
     farm.resize(4)
-    calls = [f"{one.method} {one.path}" for one in openstack.calls[earlier:]]
+    calls = [f"{call.method} {call.path}" for call in openstack.calls[earlier:]]
     assert calls[:calls.index(CREATE_SERVER)].count("GET /images") == 2
 
 
@@ -190,8 +190,9 @@ def test_a_late_duplicate_that_takes_the_port_ends_the_launch(farm, openstack):
         return openstack.call("compute", "GET", f"/servers/{duplicate}")["server"]["status"] != "BUILD"
     farm.resize(1)
     original = farm.resize(2)[1]
-    (port,) = (one["id"] for one in openstack.ports() if one["device_id"] == original)
-    (create,) = (one for one in openstack.calls if one.path == "/servers" and port.encode() in one.body)
+    (port,) = (candidate["id"] for candidate in openstack.ports()
+               if candidate["device_id"] == original)
+    (create,) = (call for call in openstack.calls if call.path == "/servers" and port.encode() in call.body)
     repeated = threading.Event()
     openstack.intercept = lambda request: request.forward() if repeated.wait(60) else None
     openstack.call("network", "PUT", f"/ports/{port}", {"port": {"device_id": "", "device_owner": ""}})
@@ -250,7 +251,7 @@ def test_the_sweep_and_the_deletion_leave_only_what_is_not_ours(cluster, farm, o
         return openstack.call("network", "POST", "/ports", {"port": port})["port"]["id"]
 
     def everything():
-        return {one["id"] for one in openstack.servers() + openstack.ports()}
+        return {item["id"] for item in openstack.servers() + openstack.ports()}
     farm.resize(1)
     tag = json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "cloud", "list"))["tag"]
     others = {openstack.launch_stray(), openstack.launch_stray(tag + "0"),
@@ -273,5 +274,5 @@ def test_a_cloud_is_removed_when_it_is_empty_or_by_force(cluster, openstack):
     server = openstack.launch_stray(tag)
     port = openstack.services.create("network", "port", network_id=openstack.network, description=tag)
     cluster.agentctl(leader, *remove, seconds=180)
-    assert not {server, port} & {one["id"] for one in openstack.servers() + openstack.ports()}
+    assert not {server, port} & {item["id"] for item in openstack.servers() + openstack.ports()}
     assert cluster.status()["clouds"] == []

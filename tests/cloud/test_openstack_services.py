@@ -138,7 +138,7 @@ def test_a_duplicate_that_replaces_its_original_unnoticed_cannot_join_the_vpn(cl
     def wait_for_handshake(server):
         return cluster.wait_until(lambda: openstack.handshake(server), 120, "the gateway dials", poll=0.5)
     (original,), (port,) = openstack.instances(), openstack.ports()
-    (create,) = (one for one in openstack.calls if one.path == "/servers" and port["id"].encode() in one.body)
+    (create,) = (call for call in openstack.calls if call.path == "/servers" and port["id"].encode() in call.body)
     assert wait_for_handshake(original) == "done"
     openstack.intercept = lambda request: None
     openstack.call("compute", "DELETE", f"/servers/{original}")
@@ -192,7 +192,8 @@ def test_no_credential_is_shown(cluster, openstack):
     texts = [agentctl(cluster, "--output", "json", *words)
              for words in (["status"], ["events"], ["plan"], ["cloud", "list"])]
     texts += [log.read_text(errors="replace") for log in (cluster.leader().directory / "log").glob("*.log")]
-    texts += [one.target + one.body.decode() for one in openstack.calls if one.service != "identity"]
-    tokens = {one.headers["X-Auth-Token"] for one in openstack.calls if one.service != "identity"}
+    texts += [call.target + call.body.decode() for call in openstack.calls if call.service != "identity"]
+    tokens = {call.headers["X-Auth-Token"]
+              for call in openstack.calls if call.service != "identity"}
     for secret in (PASSWORD, json.dumps(PASSWORD, ensure_ascii=False)[1:-1], SECRET, *tokens):
         assert not any(secret in text for text in texts)

@@ -24,7 +24,8 @@ def scale_to(cluster, *clouds):
     """Scales the role, waits until its instances are in these clouds, and returns their IDs."""
     def placed():
         rows = [row for name, row in samples.instances(cluster, "farm").items() if name.startswith("farm-")]
-        return ([(row["host"], row["state"]) for row in rows] == [(f"cloud:{one}", "booting") for one in clouds]
+        return ([(row["host"], row["state"]) for row in rows]
+                == [(f"cloud:{cloud}", "booting") for cloud in clouds]
                 and {row["cloud"]["id"] for row in rows})
     cluster.agentctl(cluster.leader(), "scale", "farm", f"node={len(clouds)}", "--no-wait")
     return cluster.wait_until(placed, 90, f"the instances are in {clouds}", poll=0.3)

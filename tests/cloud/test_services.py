@@ -94,8 +94,9 @@ def forwards(host):
 
 def seconds_between(cluster, instance, first, last):
     """Returns the time between the last events of an instance that contain these texts."""
-    events = [one for one in cluster.events(cluster.leader()) if one["subject"] == instance]
-    begin, end = (datetime.datetime.fromisoformat([one["occurred_at"] for one in events if text in one["message"]][-1])
+    events = [event for event in cluster.events(cluster.leader()) if event["subject"] == instance]
+    begin, end = (datetime.datetime.fromisoformat([event["occurred_at"] for event in events
+                                                   if text in event["message"]][-1])
                   for text in (first, last))
     return (end - begin).total_seconds()
 
@@ -126,7 +127,7 @@ def test_a_cloud_instance_reaches_no_port_of_the_agents(cluster, ec2):
     host, link = gateway(cluster), "169.254.77.1"
     host.start("listener", "/usr/bin/python3", "-m", "http.server", "--bind", link, "7400")
     cluster.wait_until(lambda: f"{link}:7400" in host.run("ss", "-ltn"), 30, "it listens")
-    targets = [cluster.network.control, link, *(one.address for one in cluster.hosts)]
+    targets = [cluster.network.control, link, *(peer.address for peer in cluster.hosts)]
     with socket.create_server((cluster.network.control, 7400)):  # It is not one of the hosts.
         reached = shell(cluster, "shop-server-2", f"""for to in {" ".join(targets)}; do
             nc -w 3 $to 7400 -e true && echo $to &

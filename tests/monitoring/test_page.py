@@ -50,8 +50,9 @@ def test_the_page_shows_the_loss_of_the_leader(running):
         page.shows("#headline", "Cluster healthy", seconds=120)
     hook_events = [json.loads(line)
                    for line in (running.hooks / "received").read_text().splitlines()]
-    assert {"elected", "host-lost"} <= {one["event"] for one in hook_events}
-    assert [one["host"] for one in hook_events if one["event"] == "host-lost"] == [leader.name]
+    assert {"elected", "host-lost"} <= {event["event"] for event in hook_events}
+    assert [event["host"]
+            for event in hook_events if event["event"] == "host-lost"] == [leader.name]
 
 
 def test_the_page_shows_that_its_host_has_no_quorum(running):

@@ -51,7 +51,8 @@ class NfsCluster(Cluster):
             self.machines[host.name] = replace_host(
                 self, host, MOUNT.format(address=host.address, server=self.server.address))
         self.start_agents()
-        self.wait_until(lambda: all(one.shell("echo") for one in (self.server, *self.machines.values())),
+        self.wait_until(lambda: all(machine.shell("echo")
+                                    for machine in (self.server, *self.machines.values())),
                         300, "the machines have booted", poll=1)
         self.wait_until_online()
 

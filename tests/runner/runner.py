@@ -109,7 +109,7 @@ def read_table():
 
 def matching(modules, patterns):
     """The modules whose names match any pattern."""
-    return [name for name in modules if any(fnmatch.fnmatch(name, one) for one in patterns)]
+    return [name for name in modules if any(fnmatch.fnmatch(name, glob) for glob in patterns)]
 
 
 def patterns_for(path, table, modules):
@@ -134,8 +134,9 @@ def table_problems(modules):
         {f"add a row for the directory {file.parent}" for file in files
          if patterns_for(str(file), table, modules) is None}
         | {f"add the module {name} to a row" for name in modules if not matching([name], patterns)}
-        | {f"no module matches {one}" for one in patterns if not matching(modules, [one])}
-        | {f"there is no directory {one}" for one, _ in table if not os.path.isdir(one)})
+        | {f"no module matches {glob}" for glob in patterns if not matching(modules, [glob])}
+        | {f"there is no directory {directory}"
+           for directory, _ in table if not os.path.isdir(directory)})
 
 
 def affected(modules, base):
@@ -187,7 +188,7 @@ def record(modules, name, **fields):
     results = read_results(modules)
     results[name] = results[name]._replace(**fields)
     new = RESULTS.with_suffix(".new")
-    new.write_text(format_results({one: row for one, row in results.items() if row != NEVER}),
+    new.write_text(format_results({module: row for module, row in results.items() if row != NEVER}),
                    encoding="utf-8")
     new.replace(RESULTS)
 

@@ -29,7 +29,8 @@ def measure_fixture(tmp_path, monkeypatch):
 
     def measure(runs, *results):
         (tmp_path / "fake.in").write_text(
-            "".join(json.dumps({"disk": one}) + "\n" for one in results), encoding="utf-8")
+            "".join(json.dumps({"disk": run_result}) + "\n"
+                    for run_result in results), encoding="utf-8")
         return (report.add_missing_runs("fake", runs, tmp_path, math.inf),
                 "\n".join(report.document()))
     return measure

@@ -104,7 +104,8 @@ def restic(*words, **options):
 
 def stored_ids():
     snapshots = json.loads(restic("snapshots", "--json", "--no-lock"))
-    return {tag.removeprefix("backup=") for one in snapshots for tag in one["tags"] if tag.startswith("backup=")}
+    return {tag.removeprefix("backup=")
+            for snapshot in snapshots for tag in snapshot["tags"] if tag.startswith("backup=")}
 
 
 @pytest.fixture(scope="module", name="ids")
@@ -173,8 +174,8 @@ def test_the_server_prunes_by_arrival_after_an_attack(ids):
             for target in path, f"locks/../{path}", f"{path}/locks/..":
                 request("DELETE", target)
         assert {file: file.read_bytes() for file in before} == before
-        real = next(one for one in json.loads(restic("snapshots", "--json"))
-                    if {"cierzo=part", f"backup={ids['good']}"} <= set(one["tags"]))
+        real = next(snapshot for snapshot in json.loads(restic("snapshots", "--json"))
+                    if {"cierzo=part", f"backup={ids['good']}"} <= set(snapshot["tags"]))
         series = [tag for tag in real["tags"] if re.match("cierzo=|cluster=|resource=|lineage=|parts?=", tag)]
         for year in range(2090, 2096):
             tags = ",".join([*series, f"backup=forged{year}", f"sequence={2 ** 60 + year}", "passed=1"])

@@ -74,7 +74,7 @@ def assert_interrupted(cluster, job_id, cause):
     """Checks that a backup fails for this cause, and is not listed."""
     row = ended(cluster, job_id)
     assert row["state"] == "failed" and cause in row["message"], row
-    assert job_id not in [one["id"] for one in listed(cluster, "--repo", "nas")]
+    assert job_id not in [backup["id"] for backup in listed(cluster, "--repo", "nas")]
 
 
 def guest(store):

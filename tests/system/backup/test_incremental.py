@@ -39,7 +39,8 @@ def root_disk(cluster):
 
 def change_stopped_disk(cluster, *commands):
     """Runs commands of qemu-io, which records its writes in the bitmaps as a VM does."""
-    subprocess.run(["qemu-io", "-f", "qcow2", *[word for one in commands for word in ("-c", one)],
+    subprocess.run(["qemu-io", "-f", "qcow2",
+                    *[word for command in commands for word in ("-c", command)],
                     root_disk(cluster)], check=True, capture_output=True)
 
 

@@ -48,7 +48,7 @@ def rehearsal(cluster, verb, database_image, check):
                           stderr=subprocess.PIPE, text=True, start_new_session=True) as client:
         def find_host():
             assert client.poll() is None, client.stderr.read()
-            return next((one for one in cluster.hosts if "verify." in one.virsh("list")), None)
+            return next((host for host in cluster.hosts if "verify." in host.virsh("list")), None)
         try:
             yield client, cluster.wait_until(find_host, backups.SECONDS, "a test VM runs")
         finally:

@@ -66,7 +66,7 @@ def test_hosts_that_all_go_off_at_once_move_nothing(cluster, vm):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         outputs = list(pool.map(cluster.shut_down, cluster.hosts))
     assert not [output for output in outputs if "migrated" in output]
-    for host in sorted(cluster.hosts, key=lambda one: one is not home):
+    for host in sorted(cluster.hosts, key=lambda candidate: candidate is not home):
         cluster.boot(host)
     assert vm.writer.missing() == []
     assert (vm.primary(), vm.shell("cat /data/shutdowns")) == (home, "clean")

@@ -36,7 +36,7 @@ def test_the_seed_determines_the_rounds():
 
 def test_every_operation_meets_every_fault_before_a_pair_is_repeated():
     rounds = first(8 * 17, 1)
-    assert len({(one.operation, one.fault) for one in rounds}) == len(rounds)
+    assert len({(planned.operation, planned.fault) for planned in rounds}) == len(rounds)
 
 
 def test_an_outage_counts_from_the_fault_and_until_now():

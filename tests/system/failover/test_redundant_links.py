@@ -135,7 +135,8 @@ def test_a_migration_takes_another_link_if_a_firewall_blocks_its_port(cluster):
     finally:
         cluster.switch.heal()
     assert samples.instances(cluster, "idle")["idle-node-1"]["host"] != home
-    assert not [one for one in cluster.events(cluster.leader()) if "failed to" in one["message"]]
+    assert not [event for event in cluster.events(cluster.leader())
+                if "failed to" in event["message"]]
     cluster.agentctl(cluster.leader(), "migrate", "idle-node-1", "--to", home, seconds=120)
 
 
@@ -172,7 +173,7 @@ def test_migration_and_replication_use_their_link(cluster):
 
 
 def test_the_loss_of_both_links_still_fences_a_host(cluster):
-    host = next(one for one in cluster.hosts if qemu_pids_on(one))
+    host = next(candidate for candidate in cluster.hosts if qemu_pids_on(candidate))
     for link in (0, 1):
         cluster.switch.cut_link(link, host.number)
     cluster.wait_until(paused_vms, 5, f"the guard of {host.name} pauses its VMs")

@@ -167,7 +167,8 @@ def test_nothing_grows_with_new_resources(cluster):
         rounds += 1
         apply(cluster, rounds, 160)
         apply(cluster, rounds, 128)  # Less memory needs a restart.
-        names = [row["name"] for one in cluster.status()["resources"] for row in one["instances"]]
+        names = [row["name"]
+                 for resource in cluster.status()["resources"] for row in resource["instances"]]
         for row in cluster.status()["resources"]:
             cluster.agentctl(cluster.hosts[rounds % 3], "delete", row["name"], "--purge", "--yes", "--no-wait")
         cluster.wait_until(lambda: not cluster.status()["resources"], 120, "all are deleted")
@@ -177,7 +178,7 @@ def test_nothing_grows_with_new_resources(cluster):
     print(f"{rounds} rounds")
     grown = [line for host in cluster.hosts for line in find_growth(host, samples[host.name])]
     # A name shows even a leak that happened only once. The first half had time to be cleaned up.
-    left = [(host.name, kind, one) for host in cluster.hosts
-            for kind, found in listings(host, deleted).items() for one in found
-            if (name := re.search(r"churn(\d{5})x", str(one))) and int(name[1]) <= rounds // 2]
+    left = [(host.name, kind, item) for host in cluster.hosts
+            for kind, found in listings(host, deleted).items() for item in found
+            if (name := re.search(r"churn(\d{5})x", str(item))) and int(name[1]) <= rounds // 2]
     assert not grown + left, "\n".join(map(str, grown + left))

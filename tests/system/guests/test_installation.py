@@ -37,15 +37,16 @@ def test_an_installed_system_boots_migrates_and_fails_over(cluster, kind, number
     vm.wait_until_in_sync()
     vm.agentctl("migrate", vm.name)
     vm.wait_until_in_sync()
-    for one in (place, disks.FILE):
-        disks.write(vm.address, one, "installed")
+    for location in (place, disks.FILE):
+        disks.write(vm.address, location, "installed")
     for host in cluster.hosts:
         (samples.images_of(host) / disks.INSTALLER).unlink(missing_ok=True)
     cluster.wait_until(lambda: not has_installer(vm), 30, "no host reports the ISO image")
     vm.cut_power()
     assert "a CD-ROM drive stays empty" in vm.agentctl("events")
     vm.apply(cdrom=None)
-    assert [disks.read(vm.address, one) for one in (place, disks.FILE)] == ["installed"] * 2
+    assert [disks.read(vm.address, location)
+            for location in (place, disks.FILE)] == ["installed"] * 2
     vm.agentctl("delete", kind, "--yes")
 
 

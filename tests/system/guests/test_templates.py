@@ -79,7 +79,7 @@ def test_failover_skips_a_host_that_lacks_a_file_of_the_template(cluster):
              "<target dev='sda' bus='sata'/><readonly/></disk>")
     answer = cluster.apply("iso", {"ip": "10.88.0.13"}, template(cdrom),
                            pool=["node1", "node2", "node3"])
-    assert any("node2 lacks the file /srv/install.iso" in one for one in answer["warnings"])
+    assert any("node2 lacks the file /srv/install.iso" in warning for warning in answer["warnings"])
 
     def assume_lost(*hosts):
         return json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "plan",
@@ -87,8 +87,8 @@ def test_failover_skips_a_host_that_lacks_a_file_of_the_template(cluster):
     both = assume_lost("node1", "node3")
     assert not both["survives"] and "quorum" in both["warnings"][0]
     assert [row["effect"] for row in both["instances"]] == ["no_host"]
-    one = assume_lost("node1")
-    assert one["survives"] and [row["to"] for row in one["instances"]] == ["node3"]
+    single_loss = assume_lost("node1")
+    assert single_loss["survives"] and [row["to"] for row in single_loss["instances"]] == ["node3"]
 
     cluster.host(1).power_cut()
     cluster.wait_until(lambda: is_reachable("10.88.0.13"), 120, "the VM is back", poll=0.5)

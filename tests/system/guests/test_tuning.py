@@ -31,7 +31,7 @@ def uses_direct_io(vm):
     process = pathlib.Path(f"/proc/{vm.pid()}")
     flags = [re.search(r"flags:\s*(\d+)", (process / "fdinfo" / link.name).read_text("ascii"))[1]
              for link in (process / "fd").iterdir() if os.path.realpath(link).endswith(".qcow2")]
-    return flags and all(int(one, 8) & os.O_DIRECT for one in flags)
+    return flags and all(int(flag, 8) & os.O_DIRECT for flag in flags)
 
 
 def seconds_to_read(vm, volume, size, count):

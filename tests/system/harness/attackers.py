@@ -75,12 +75,13 @@ def _garbage(address, _keys):
     rng = random.Random(7)
     _announce_start()
     while True:
-        with socket.socket() as one, contextlib.suppress(OSError):
-            one.settimeout(1)
-            one.connect((address, PORT))
+        with socket.socket() as connection, contextlib.suppress(OSError):
+            connection.settimeout(1)
+            connection.connect((address, PORT))
             noise = rng.randbytes(rng.randrange(1, 4000))
-            one.sendall(rng.choice([b"", GREETING[:11], GREETING, GREETING + b"\x04\x26\x05READY",
-                                    b"GET / HTTP/1.1\r\n\r\n"]) + noise)
+            connection.sendall(rng.choice([b"", GREETING[:11], GREETING,
+                                           GREETING + b"\x04\x26\x05READY",
+                                           b"GET / HTTP/1.1\r\n\r\n"]) + noise)
             time.sleep(0.005)  # 200 per second, so that the test machine is not starved.
 
 
@@ -88,12 +89,12 @@ def _announce(address, _keys):
     block = bytes(1 << 20)
     _announce_start()
     while True:
-        with socket.socket() as one, contextlib.suppress(OSError):
-            one.settimeout(1)
-            one.connect((address, PORT))
-            one.sendall(GREETING + b"\x06" + (1 << 30).to_bytes(8, "big"))
+        with socket.socket() as connection, contextlib.suppress(OSError):
+            connection.settimeout(1)
+            connection.connect((address, PORT))
+            connection.sendall(GREETING + b"\x06" + (1 << 30).to_bytes(8, "big"))
             for _ in range(1024):
-                one.sendall(block)
+                connection.sendall(block)
         time.sleep(0.02)  # Also limits the CPU use.
 
 

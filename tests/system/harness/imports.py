@@ -117,19 +117,21 @@ def pack_ova(directory, name, disks, macs, controllers=None, *, iso=None):
         subprocess.run(["qemu-img", "convert", "-O", "vmdk", "-o", "subformat=streamOptimized",
                         source, directory / member], check=True)
     items = [item(4, VirtualQuantity=256, AllocationUnits="MegaBytes"),
-             *(item(5 if one == "PIIX4" else 20, InstanceID=one, ResourceSubType=one)
-               for one in dict.fromkeys(controllers)),
-             *(item(17, Parent=parent, HostResource=f"/disk/{one}")
-               for one, parent in zip(members, controllers)),
+             *(item(5 if controller == "PIIX4" else 20, InstanceID=controller,
+                    ResourceSubType=controller)
+               for controller in dict.fromkeys(controllers)),
+             *(item(17, Parent=parent, HostResource=f"/disk/{file_name}")
+               for file_name, parent in zip(members, controllers)),
              *(item(10, Connection="NAT", ResourceSubType="virtio", Address=mac) for mac in macs)]
     if iso:
         members.append(shutil.copy(iso, directory / "cd.iso").name)
         items.append(item(15, HostResource="/disk/cd.iso"))
     (directory / "vm.ovf").write_text(
         "<Envelope xmlns:ovf='o' xmlns:rasd='r'><References>"
-        + "".join(f"<File ovf:id='{one}' ovf:href='{one}'/>" for one in members)
+        + "".join(f"<File ovf:id='{file_name}' ovf:href='{file_name}'/>" for file_name in members)
         + "</References><DiskSection>"
-        + "".join(f"<Disk ovf:diskId='{one}' ovf:fileRef='{one}'/>" for one in members)
+        + "".join(f"<Disk ovf:diskId='{file_name}' ovf:fileRef='{file_name}'/>"
+                  for file_name in members)
         + f"</DiskSection><VirtualSystem ovf:id='{name}'><VirtualHardwareSection>{''.join(items)}"
         + "</VirtualHardwareSection></VirtualSystem></Envelope>", encoding="utf-8")
     files = " ".join(["vm.ovf", *members])

@@ -131,7 +131,7 @@ def wait_until_blocked_on_disk(cluster, instance, host, seconds=60):
     """Waits until `agentctl status` reports that a stateful instance waits for its disk on `host`."""
     def reported():
         return any(row["name"] == instance and waits_for_disk(row, host)
-                   for one in cluster.status()["resources"] for row in one["instances"])
+                   for resource in cluster.status()["resources"] for row in resource["instances"])
     cluster.wait_until(reported, seconds, f"{instance} waits for its disk on {host.name}")
 
 

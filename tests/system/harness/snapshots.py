@@ -31,5 +31,6 @@ def places(cluster, resource, name):
 def ids_in(path):
     """The IDs of Cierzo's snapshots in a qcow2 file, which may be in use."""
     info = json.loads(run("qemu-img", "info", "-U", "--output=json", str(path)))
-    return {one["name"].removeprefix("cierzo-snapshot-") for one in info.get("snapshots", [])
-            if one["name"].startswith("cierzo-snapshot-")}
+    return {snapshot["name"].removeprefix("cierzo-snapshot-")
+            for snapshot in info.get("snapshots", [])
+            if snapshot["name"].startswith("cierzo-snapshot-")}

@@ -165,8 +165,8 @@ def test_a_leader_without_free_descriptors_keeps_leading_and_does_not_spin(runni
     # descriptors than the limit and libvirt's event loop would spin. It must also be above the
     # agent's reserved descriptor, as a limit that is reached naturally always is.
     in_use = {int(entry) for entry in os.listdir(f"/proc/{pid}/fd")}
-    reserved = max(one for one in in_use
-                   if os.path.realpath(f"/proc/{pid}/fd/{one}") == "/dev/null")
+    reserved = max(descriptor for descriptor in in_use
+                   if os.path.realpath(f"/proc/{pid}/fd/{descriptor}") == "/dev/null")
     lowest = max(16, reserved + 1)
     assert set(range(lowest)) <= in_use
     limit(lowest)

@@ -71,21 +71,21 @@ def through_a_follower(cluster):
 
 
 def test_a_manifest_is_planned_stored_and_survives_a_change_of_leader(cluster, api):
-    one = "/v1/manifests/{resource}"
+    route = "/v1/manifests/{resource}"
     planned = api.ask("POST", "/v1/plan/manifest", SHOP)["changes"][0]
     assert planned["change"] == "created"
-    api.ask("GET", one, expect=404)
-    api.ask("PUT", one, {"manifest": SHOP}, query=f"?planned={planned['before']}")
-    wrong = api.ask("PUT", one, SHOP + "    vm_ncpu: many\n", expect=400)["diagnostics"]
+    api.ask("GET", route, expect=404)
+    api.ask("PUT", route, {"manifest": SHOP}, query=f"?planned={planned['before']}")
+    wrong = api.ask("PUT", route, SHOP + "    vm_ncpu: many\n", expect=400)["diagnostics"]
     assert [(row["file"], row["line"], row["column"]) for row in wrong] == [("manifest", 7, 14)]
     cluster.make_leader(api.host)
     cluster.agentctl(api.host, "scale", "shop", "node=2", "--no-wait")
     applied = samples.apply(cluster, api.host, SHOP, "--no-wait")
     assert applied["changes"][0]["change"] == "unchanged"
-    assert api.ask("GET", one)["manifest"] == SHOP
+    assert api.ask("GET", route)["manifest"] == SHOP
     samples.apply(cluster, api.host, SHOP + "    priority: 5\n", "--no-wait")
-    assert "priority: 5" in api.ask("GET", one)["manifest"]
-    api.ask("PUT", one, SHOP, query="?planned=1", expect=409)
+    assert "priority: 5" in api.ask("GET", route)["manifest"]
+    api.ask("PUT", route, SHOP, query="?planned=1", expect=409)
     cluster.wait_until(lambda: any(entry["action"] == "PUT /v1/manifests/shop: shop created"
                                    for entry in audit(cluster)), 10, "the change is audited")
 

@@ -129,7 +129,7 @@ def test_all_manifest_errors_are_reported_with_their_positions(lacking):
     directory.mkdir()
     wrong_template = directory / "wrong.xml"
     wrong_template.write_text("<domain><name>no end", encoding="utf-8")
-    one = write(lacking, "invalid/one.yaml", f"""\
+    path = write(lacking, "invalid/one.yaml", f"""\
 bare:
   twice:
     ensure: running
@@ -142,10 +142,10 @@ bare:
     node: {{ip: 10.77.6.52, image: mini.qcow2}}
     vm_domain: {wrong_template}
 """)
-    failed = expect_failure(lacking, lacking.host(1), "--types", TYPES, "apply", one)
+    failed = expect_failure(lacking, lacking.host(1), "--types", TYPES, "apply", path)
     assert failed.status == 1
-    assert f"{one}:4:30: bare.twice.node: duplicate address 10.77.6.50," in failed.errors
-    assert f"{one}:7:17: bare.missing.node: /nowhere/ips.txt: No such file" in failed.errors
+    assert f"{path}:4:30: bare.twice.node: duplicate address 10.77.6.50," in failed.errors
+    assert f"{path}:7:17: bare.missing.node: /nowhere/ips.txt: No such file" in failed.errors
     assert f"{wrong_template}:1:20: bare.template.vm_domain: is not valid XML" in failed.errors
     assert "3 errors" in failed.errors and "nothing was changed" in failed.errors
     assert resource(lacking, "twice") is None and qemu_pids() == before

@@ -133,8 +133,9 @@ def test_scale_in_removes_the_least_loaded_node_first(cluster):
 
 def test_a_node_removed_from_the_manifest_is_drained_too(cluster):
     assert inside(cluster, "farm-node-2").shell("touch /data/work")[0] == 0
-    one = MANIFEST.replace("10.77.5.11-10.77.5.13", "10.77.5.11").replace("count: 2", "count: 1")
-    samples.apply(cluster, cluster.host(1), one, "--no-wait")
+    scaled_in = MANIFEST.replace("10.77.5.11-10.77.5.13", "10.77.5.11").replace(
+        "count: 2", "count: 1")
+    samples.apply(cluster, cluster.host(1), scaled_in, "--no-wait")
 
     def draining():
         seen = row(cluster, "farm-node-2")

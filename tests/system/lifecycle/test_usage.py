@@ -75,8 +75,8 @@ def test_the_figures_show_what_a_guest_does(cluster):
     assert total(BUSY, "cpu_percent") > 0
     view = top(cluster)
     assert (len(view["hosts"]), len(view["instances"]), view["missing"]) == (3, 2, [])
-    for one in view["hosts"] + view["instances"]:
-        assert 16 * MIB < one["usage"]["memory_bytes"] <= one["memory_total_bytes"]
+    for consumer in view["hosts"] + view["instances"]:
+        assert 16 * MIB < consumer["usage"]["memory_bytes"] <= consumer["memory_total_bytes"]
     meminfo = dict(re.findall(r"(\w+): +(\d+)", in_guest(cluster, IDLE, "cat /proc/meminfo")))
     wait_for_all_figures(cluster, IDLE)
     assert row(cluster, IDLE)["usage"]["guest_memory_bytes"] == pytest.approx(
@@ -103,7 +103,8 @@ def test_a_graph_survives_a_migration_and_the_crash_of_an_agent(cluster):
 
 def test_a_hung_qemu_and_a_lost_host_leave_the_other_figures(cluster):
     host = cluster.host(row(cluster, BUSY)["host"])
-    lost = next(one for one in cluster.hosts if one not in (host, cluster.leader()))
+    lost = next(candidate for candidate in cluster.hosts
+                if candidate not in (host, cluster.leader()))
     os.kill(vms.qemu_pids_on(host)[BUSY], signal.SIGSTOP)
     lost.power_cut()
     assert top(cluster)["missing"] == [lost.name]

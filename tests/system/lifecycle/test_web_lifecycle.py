@@ -157,11 +157,11 @@ def test_stop_ends_the_services_in_order_and_then_every_vm(web):
     over = threading.Event()
     probes = {role: [PortProbe(address, over) for address in addresses]
               for role, addresses in SERVICES.items()}
-    web.wait_until(lambda: all(one.last_open for some in probes.values() for one in some), 30,
+    web.wait_until(lambda: all(probe.last_open for some in probes.values() for probe in some), 30,
                    "every service accepts connections")
     web.agentctl(web.host(1), "stop", "myweb", seconds=120)
     over.set()
-    closed = {role: [one.last_open for one in some] for role, some in probes.items()}
+    closed = {role: [probe.last_open for probe in some] for role, some in probes.items()}
     assert max(closed["balancer"]) < min(closed["server"]), closed
     assert max(closed["server"]) < min(closed["database"]), closed
     assert qemu_pids() == {}

@@ -99,7 +99,7 @@ def counting(cluster):
 
 def drain(cluster, host):
     """Drains a host, and returns the output of agentctl."""
-    other = next(one for one in cluster.hosts if one is not host)
+    other = next(candidate for candidate in cluster.hosts if candidate is not host)
     return cluster.agentctl(other, "host", "drain", host.name, "--yes", seconds=240)
 
 

@@ -27,7 +27,8 @@ def test_a_migration_needs_space_for_the_data():
 
         def await_free_space(host, holds):
             def is_reported():
-                row, = [one for one in cluster.status()["hosts"] if one["name"] == host.name]
+                row, = [host_row for host_row in cluster.status()["hosts"]
+                        if host_row["name"] == host.name]
                 return holds(row["disk_free_bytes"])
             cluster.wait_until(is_reported, 30, f"{host.name} reports its free space")
 

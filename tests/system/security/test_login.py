@@ -46,13 +46,14 @@ def at_once(function, arguments):
 
 
 def test_a_new_host_prints_its_fingerprint_and_shows_strangers_nothing(leader, host):
-    for one in (leader, host):
-        served = ssl.get_server_certificate(("127.0.0.1", int(one.url.rpartition(":")[2])))
+    for member in (leader, host):
+        served = ssl.get_server_certificate(("127.0.0.1", int(member.url.rpartition(":")[2])))
         fingerprint = hashlib.sha256(ssl.PEM_cert_to_DER_cert(served)).digest().hex(":").upper()
-        assert fingerprint in one.setup_output
-        assert fingerprint in one.agentctl("--output", "json", "ui")
-        assert fingerprint in one.agentctl("cluster", "init", "--no-start", "--config", one.config)
-        assert (one.directory / "http.key").stat().st_mode & 0o777 == 0o600
+        assert fingerprint in member.setup_output
+        assert fingerprint in member.agentctl("--output", "json", "ui")
+        assert fingerprint in member.agentctl("cluster", "init", "--no-start", "--config",
+                                              member.config)
+        assert (member.directory / "http.key").stat().st_mode & 0o777 == 0o600
     paths = host.ask("GET /v1/openapi.json", follow_link(host))[1]["paths"]
     for path, methods in paths.items():
         if path not in ("/", "/v1/login") and not path.startswith("/ui/"):
@@ -65,7 +66,8 @@ def test_an_account_has_the_role_of_its_group_until_it_logs_out(leader, host):
         token = log_in(host, role)[1]["token"]
         assert host.ask("GET /v1/session", token)[1]["role"] == role
         requests = ("GET /v1/status", "POST /v1/resources/art/stop", "GET /v1/tokens")
-        assert [host.ask(one, token)[0] for one in requests] == ([200] * allowed + [403] * 2)[:3]
+        assert [host.ask(request, token)[0] for request in requests] == (
+            [200] * allowed + [403] * 2)[:3]
         assert leader.ask("GET /v1/status", token)[0] == 401, "a session is for one host"
         assert host.ask("DELETE /v1/session", token)[0] == 200
         assert host.ask("GET /v1/status", token)[0] == 401

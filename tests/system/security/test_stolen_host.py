@@ -35,11 +35,11 @@ def test_the_removal_of_a_stolen_host_ends_all_access():
         assert "not confirmed by node3" in cluster.agentctl(first, "token", "revoke", "b")
         samples.expect_failure(cluster, first, "host", "remove", "node33", "--compromised")
         credentials = logins + [(host, tokens[0]) for host in (first, second)]
-        assert [ask(*one)[0] for one in credentials] == [200] * 4
+        assert [ask(*arguments)[0] for arguments in credentials] == [200] * 4
 
         refusal = samples.expect_failure(cluster, first, "host", "remove", "node3", "--compromised").errors
         output = cluster.agentctl(first, *refusal.rpartition("run: agentctl")[2].split())
-        assert [ask(*one)[0] for one in credentials] == [401] * 4
+        assert [ask(*arguments)[0] for arguments in credentials] == [401] * 4
         assert "repository nas" in output and "database_password of shop" in output, output
         assert "hunter2" not in output and "not confirmed" not in output
         assert ask(second, log_in(cluster, second))[0] == 200

@@ -83,8 +83,8 @@ def test_a_thin_volume_is_paused_before_it_takes_reserved_space(cluster):
             # This leaves the 96 MiB of db, and about the margin.
             os.posix_fallocate(fillers.enter_context(tempfile.TemporaryFile(dir=state)).fileno(),
                                0, space.f_bavail * space.f_frsize - (96 + 60) * MIB)
-        cluster.wait_until(lambda: all("low_space" in one for one in codes(cluster)), 30,
-                           "both hosts warn")
+        cluster.wait_until(lambda: all("low_space" in host_codes for host_codes in codes(cluster)),
+                           30, "both hosts warn")
         finish = write(log, 70)
         await_pause(cluster, log)
         write(db, 32)()
@@ -107,7 +107,8 @@ def test_a_snapshot_is_deleted_on_hosts_without_a_free_byte(cluster):
         for name in ("old", "new"):
             cluster.agentctl(leader, "snapshot", "delete", "db", name, "--yes")
         finish()
-        cluster.wait_until(lambda: all("out_of_space" not in one for one in codes(cluster)), 30,
+        cluster.wait_until(lambda: all("out_of_space" not in host_codes
+                                       for host_codes in codes(cluster)), 30,
                            "both hosts have the space of the snapshot")
         assert not any(host.daemons["agentd"].ended() for host in cluster.hosts)
     assert db.compare_copies() == 2
