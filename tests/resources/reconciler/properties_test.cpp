@@ -7,6 +7,7 @@
 
 #include "monitor/status/status.hpp"
 #include "resources/model/restart_policy.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
 
