@@ -457,8 +457,8 @@ Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
   const StateIndex index(cluster);
   if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
     return wait_for(why);
-  if (find_declared(cluster, job.resource()) == nullptr)
-    return give_up(job.resource() + " was deleted");
+  const DesiredResource* desired = find_declared(cluster, job.resource());
+  if (desired == nullptr) return give_up(job.resource() + " was deleted");
   for (const backup::Part& part : job.parts()) {
     const auto record = cluster.disk_records.find({part.instance()});
     if (record != cluster.disk_records.end() && record->second.restore == part.disk_id())
@@ -470,6 +470,14 @@ Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
     if (host == nullptr || host->state == HostState::lost)
       return give_up(name + " was lost while " + part.instance() + " was switched to its disks");
     if (!StateIndex::answers(*host)) return wait_for(name + " is not responding");
+    // A host does not list the disks of an unavailable class, so their absence proves nothing.
+    if (const Instance* instance = find_instance(*desired, part.instance())) {
+      const std::string problem = host->capacity.space_of(instance->storage_class).problem;
+      if (!problem.empty()) {
+        return give_up(part.instance() + " may still have its former disks, because their " +
+                       "storage on " + name + " is unavailable: " + problem);
+      }
+    }
     if (find_retained(host, part.disk_id()) == nullptr) continue;
     const Failure* failure =
         cluster.failure_of({part.instance()}, host->id, RestoreDisk{part.disk_id(), {}});

@@ -370,6 +370,28 @@ TEST_F(BackupJobs, ARestoreThatThePlannerCancelsHasFailed) {
   EXPECT_EQ(restore_job().state(), jobs::FAILED);
 }
 
+TEST_F(BackupJobs, ARestoreWhoseDriveIsNoLongerMountedHasFailed) {
+  request_restore();
+  report_fetched("shop-db-1");
+  run_for(30s);
+  host_.retained.clear();
+  host_.capacity.classes.emplace_back().problem = "it is not mounted";
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), jobs::FAILED);
+  EXPECT_NE(restore_job().message().find("it is not mounted"), std::string::npos);
+}
+
+TEST_F(BackupJobs, ARestoreSucceedsAlthoughAnotherDriveIsNotMounted) {
+  request_restore();
+  report_fetched("shop-db-1");
+  run_for(30s);
+  host_.retained.clear();
+  host_.capacity.classes.push_back({"archive"});
+  host_.capacity.classes.back().problem = "it is not mounted";
+  end_switchover();
+  EXPECT_EQ(restore_job().state(), jobs::SUCCEEDED);
+}
+
 TEST_F(BackupJobs, VolumesAreNotFetchedToAHostWithoutTheirRootDisk) {
   ClusterState state = cluster();
   state.hosts.emplace_back(host_).id = {2};
