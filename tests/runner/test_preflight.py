@@ -42,6 +42,12 @@ def test_a_capable_computer_only_learns_the_time(tmp_path):
     assert (done.returncode, done.stdout) == (0, "") and "about 5 min" in done.stderr
 
 
+def test_a_minimal_debian_without_mount_can_run_vms(tmp_path):
+    unshare = 'while [ "${1#-}" != "$1" ]; do shift; done; PATH=/nonexistent exec "$@"'
+    done = run_on(tmp_path, {"bin/unshare": unshare}, PREFLIGHT)
+    assert (done.returncode, done.stdout) == (0, "")
+
+
 @pytest.mark.parametrize("file, text, reason", [
     ("etc/os-release", "ID=ubuntu VERSION_ID=24.04 PRETTY_NAME=Ubuntu", "Ubuntu is untested"),
     ("bin/dpkg", "echo arm64", "need amd64"),
