@@ -4,7 +4,7 @@ cmake_minimum_required(VERSION 3.25)
 set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1" CACHE STRING "The compiler's flags for RelWithDebInfo")
 project(cierzo LANGUAGES CXX)
-set(cierzo_version 0.1.0-rc1)  # project() accepts only numbers.
+set(cierzo_version 0.1.0-rc2)  # project() accepts only numbers.
 
 option(CIERZO_PURE_ONLY "Build only the pure libraries and their tests (for sanitizers)" OFF)
 option(BUILD_TESTING "Build the tests, which need the packages of tests/packages" ON)
