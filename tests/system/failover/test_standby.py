@@ -28,6 +28,14 @@ def cluster_fixture():
         yield cluster
 
 
+def live_sleeps(processes):
+    """Returns the running `sleep` commands in the output of `ps -o args`.
+
+    pidof would also find a killed process, which BusyBox's init reaps up to a second later.
+    """
+    return [line for line in processes.splitlines() if line.startswith("sleep")]
+
+
 def test_a_standby_is_isolated_and_then_takes_over_with_the_data(cluster):
     db = WithStandby(cluster, "db", ADDRESS).apply()
     standby = db.wait_for_standby()
@@ -65,16 +73,16 @@ def test_prepare_standby_runs_without_volumes_and_a_hanging_one_delays_no_takeov
     cluster.wait_until(lambda: not db.row()["standby"].get("reason"), 60, "the script has ended")
     seen = "warm-vm-1 /store: /sys/block: vda\n"
     assert standby.shell("cat /data/prepared") == (0, seen)
-    assert standby.shell("pidof sleep")[0] != 0
+    assert live_sleeps(standby.shell("ps -o args")[1]) == []
     db.shell("test ! -e /data/prepared")
 
     db.apply(prepare_standby=look + " sleep 100; touch /store/late")
     cluster.wait_until(lambda: standby.shell("cat /data/prepared") == (0, 2 * seen), 60,
                        "the changed script runs in the same standby")
-    cluster.wait_until(lambda: "sleep 100" in standby.shell("ps -o args")[1].splitlines(), 10, "it hangs")
+    cluster.wait_until(lambda: sorted(live_sleeps(standby.shell("ps -o args")[1])) == ["sleep 100", "sleep 1234"],
+                       10, "it hangs, and its daemon runs")
     with db.writer() as writer:
         db.fail_over(writer)
     assert (db.pid(), db.boot_id()) == (standby.pid, standby.boot_id)
-    # pidof would also find a killed process, which BusyBox's init reaps up to a second later.
-    assert not [line for line in db.shell("ps -o args").splitlines() if line.startswith("sleep")]
+    assert live_sleeps(db.shell("ps -o args")) == []
     db.shell("test ! -e /store/late")
