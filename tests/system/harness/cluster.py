@@ -117,6 +117,7 @@ class Cluster:
         self._keys = {}
         self.previous = set()  # The names of hosts that run the old build in PREVIOUS.
         self.has_run_previous = False  # Its responses can differ from those of this build.
+        self.restarting = set()  # The hosts whose new agents wait_until_online() has yet to ask.
         self._mounts = []
         try:
             for host in self.hosts:
@@ -288,6 +289,7 @@ types: [{", ".join(str(directory) for directory in types)}]
         """Stops the agent with a signal (SIGKILL simulates a crash) and starts it again."""
         host.stop("agentd", number)
         self.start_agent(host)
+        self.restarting.add(host)
 
     def restart_ended_agents(self):
         """Restarts the agents that have exited, as systemd would. A guard kills a hung agent."""
@@ -345,12 +347,16 @@ types: [{", ".join(str(directory) for directory in types)}]
         self.wait_until(lambda: self.leader() is host, 30, f"{host.name} is the leader")
 
     def wait_until_online(self):
-        """Waits until a leader reports every host as online."""
-        def online():
-            status = self.status()
+        """Waits until a leader reports every host as online.
+
+        A restarted agent is asked itself, because the leader may not have missed the old one yet.
+        """
+        def online(asked):
+            status = self.status(asked)
             return not status["local_view"] and all(row["state"] == "online"
                                                     for row in status["hosts"])
-        self.wait_until(online, 60, "all hosts are online")
+        self.wait_until(lambda: all(map(online, self.restarting or [None])), 60, "all hosts are online")
+        self.restarting.clear()
 
     def events(self, host):
         """`agentctl events` as a list of objects, oldest first."""
