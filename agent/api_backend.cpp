@@ -30,6 +30,16 @@ std::string sole_voter_warning(const election::Members& members,
          "`agentctl host set NAME --voter yes`";
 }
 
+// Hosts that a recovery has declared lost can revive the former cluster if they boot with their
+// state. Only a recovery writes a fencing record without a term. (rule 22: bootstrap and recovery)
+std::string former_state_warning(const election::HostStatus& host, const std::string& name) {
+  if (host.fencing_record != election::FencingRecord{}) return {};
+  return "it was lost before the cluster was recovered, and could revive the old cluster. Before "
+         "its agent starts again, run `rm /var/lib/cierzo/state.db*` there. If it is gone for "
+         "good, run `agentctl host remove " +
+         name + "`";
+}
+
 std::string describe_missing_filter(const FilterReport& filter) {
   if (!filter.error.empty()) {
     return "its packet filter cannot be loaded, so a guest can disturb the cluster's network (" +
@@ -150,6 +160,9 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     add(api::HostReason::fencing, parts_.leadership.fencing_progress(facts.id));
     if (node_.is_rival(facts.id, now()))
       add(api::HostReason::rival_cluster, rival_cluster(facts.name));
+    if (leader && facts.state == HostState::lost)
+      add(api::HostReason::not_joined,
+          former_state_warning(node_.host(facts.id, now()), facts.name));
     if (leader && facts.id == config_.self)
       add(api::HostReason::sole_voter, sole_voter_warning(node_.members(), node_.committed()));
     add_http_problems();

@@ -39,12 +39,15 @@ std::string next_steps(const api::RecoverView& view) {
   if (!view.lost().empty()) {
     out +=
         "  agentctl host replace NAME --key K   replace a lost host, or\n"
-        "  agentctl host remove NAME            remove it\n";
+        "  agentctl host remove NAME            remove it, or\n"
+        "  rm /var/lib/cierzo/state.db*         run this on it before its agent starts again\n";
   }
   return out +
          "  agentctl plan                        list undeclared VMs, then apply or delete their "
          "resources\n"
          "  agentctl disk list                   list replicas and retained disks\n"
+         "A replicated VM of a lost host waits, because its replica may be outdated. To start it:\n"
+         "  agentctl disk promote INSTANCE --force\n"
          "Check the data of replicated VMs. A VM that moved after this catalog was written can\n"
          "start on an older disk. Its newer replica is then retained until it expires. To use it:\n"
          "  agentctl disk restore INSTANCE --id ID\n";

@@ -253,7 +253,7 @@ std::string show_recovery(const api::RecoverView& view) {
   std::string out = view.host() + ": becomes the only voter\ncatalog: " + view.catalog() +
                     ", as stored on " + view.host() + "; later changes are lost\n";
   for (const std::string& name : view.lost()) {
-    out += name + ": confirmed lost; its VMs are failed over\n";
+    out += name + ": confirmed lost; its VMs fail over, unless they need its disks\n";
   }
   for (const std::string& name : view.others()) {
     out += name + ": rejoins when it is reachable; its VMs are not touched until then\n";
