@@ -8,6 +8,7 @@
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/subcommand.hpp"
+#include "manifests/join.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -28,6 +29,19 @@ constexpr const char* compare_advice =
     "Dry run: nothing was changed. Repeat it on every remaining voter, and recover on the one with "
     "the newest catalog: the highest term, then the highest change number.\n";
 
+// The reader pastes the indented commands on this host, so the deletion is not given as a command.
+std::string lost_host_advice(const api::RecoverView& view) {
+  return "  agentctl host replace NAME --key K   replace a lost host, or\n"
+         "  agentctl host remove NAME            remove it\n"
+         "Before the agent of a lost host starts again, delete /var/lib/cierzo/state.db* on " +
+         join(view.lost(), ", ") + ".\nNever delete it on " + view.host() +
+         ", which has the recovered catalog.\n"
+         "A replicated VM of a lost host waits, because its replica may be outdated. If the host\n"
+         "returns with its disks, no write is lost. To use the replica and lose the latest "
+         "writes:\n"
+         "  agentctl disk promote INSTANCE --force\n";
+}
+
 // Returns the next steps for the administrator, in order.
 std::string next_steps(const api::RecoverView& view) {
   std::string out = "Next:\n";
@@ -36,18 +50,12 @@ std::string next_steps(const api::RecoverView& view) {
         "  agentctl host list                   wait until the other hosts are online\n"
         "  agentctl host set NAME --voter yes   restore their votes, one host at a time\n";
   }
-  if (!view.lost().empty()) {
-    out +=
-        "  agentctl host replace NAME --key K   replace a lost host, or\n"
-        "  agentctl host remove NAME            remove it, or\n"
-        "  rm /var/lib/cierzo/state.db*         run this on it before its agent starts again\n";
-  }
+  out +=
+      "  agentctl plan                        list undeclared VMs, then apply or delete their "
+      "resources\n"
+      "  agentctl disk list                   list replicas and retained disks\n";
+  if (!view.lost().empty()) out += lost_host_advice(view);
   return out +
-         "  agentctl plan                        list undeclared VMs, then apply or delete their "
-         "resources\n"
-         "  agentctl disk list                   list replicas and retained disks\n"
-         "A replicated VM of a lost host waits, because its replica may be outdated. To start it:\n"
-         "  agentctl disk promote INSTANCE --force\n"
          "Check the data of replicated VMs. A VM that moved after this catalog was written can\n"
          "start on an older disk. Its newer replica is then retained until it expires. To use it:\n"
          "  agentctl disk restore INSTANCE --id ID\n";

@@ -78,8 +78,12 @@ TEST_F(Ctl, ClusterRecoverNeedsTheHostNameTyped) {
   EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
   EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
   EXPECT_NE(out_.find("Next:\n  agentctl host list "), std::string::npos) << out_;
-  EXPECT_NE(out_.find("rm /var/lib/cierzo/state.db*"), std::string::npos) << out_;
-  EXPECT_NE(out_.find("agentctl disk promote INSTANCE --force"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("state.db* on node2.\nNever delete it on node1"), std::string::npos) << out_;
+  EXPECT_EQ(out_.find("rm /"), std::string::npos) << "pasted here, it deletes the catalog";
+  EXPECT_NE(out_.find("no write is lost"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("lose the latest writes:\n  agentctl disk promote INSTANCE --force"),
+            std::string::npos)
+      << out_;
   EXPECT_NE(out_.find("start on an older disk"), std::string::npos) << out_;
   EXPECT_EQ(run({"cluster", "recover", "--yes"}), exit_done);
   EXPECT_FALSE(sent().dry_run());
