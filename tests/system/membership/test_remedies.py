@@ -168,8 +168,8 @@ def test_a_lost_key_is_replaced(cluster):
 
 
 def recover(cluster, command):
-    """Runs a recovery on the patient. The refusal asks for a repetition until a host lease has passed."""
-    cluster.wait_until(lambda: run_as_root(cluster, cluster.patient, command), 20, "the recovery is accepted")
+    """Runs a recovery on the patient, and returns its output. It is refused until a host lease has passed."""
+    return cluster.wait_until(lambda: run_as_root(cluster, cluster.patient, command), 20, "the recovery is accepted")
 
 
 def bring_back(cluster, lost):
@@ -193,6 +193,34 @@ def test_the_cluster_is_recovered_from_one_voter(cluster):
         recover(cluster, dry_run)
         run_as_root(cluster, cluster.patient, real)
         bring_back(cluster, lost)
+
+
+def test_a_replicated_vm_of_a_lost_host_returns_with_its_latest_writes(cluster):
+    """The survivor's catalog says that its replica is in sync, but the VM has gone on without it."""
+    patient, lost = cluster.patient, (cluster.peer, cluster.third)
+    disk, address = Instance(cluster, "late-vm-1"), "10.77.9.3"
+    samples.apply(cluster, patient, recorder_manifest(
+        "late", address, disk_mode="replicated", pool=[patient.name, cluster.peer.name]))
+    disk.wait_until_in_sync()
+    if disk.primary() is patient:
+        cluster.agentctl(patient, "migrate", "late-vm-1", "--to", cluster.peer.name)
+    assert disk.wait_until_in_sync().host is patient
+    with RecordWriter(cluster, address) as writer:
+        writer.wait_for_writes()
+        patient.power_cut()
+        wait_until_lost(cluster, patient)
+        writer.wait_for_writes()
+        for host in lost:
+            host.power_cut()
+        power_on(cluster, patient)
+        cluster.start_agent(patient)
+        advice = recover(cluster, f"agentctl cluster recover --lost {lost[0].name} --lost {lost[1].name}")
+        assert "no write is lost" in advice
+        cluster.wait_until(lambda: "disk promote late-vm-1 --force" in disk.row()["reason"], 30, "the VM waits")
+        bring_back(cluster, lost)
+        assert writer.missing() == []
+    wait_until_whole(cluster)
+    cluster.agentctl(patient, "delete", "--yes", "--purge", "late")
 
 
 def test_a_wrong_address_is_corrected_without_quorum(cluster):
