@@ -27,7 +27,8 @@ def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
 
         follow("../getting-started", "Back up the VM")
         wiki.write("unsaved")
-        cluster.agentctl(survivor, "set", "wiki", "protected=true")
+        cluster.agentctl(survivor, "set", "wiki", "protected=true", "backup.time_zone=Europe/Madrid")
+        assert "time_zone: Europe/Madrid" in cluster.agentctl(survivor, "get", "wiki")
         dead.power_cut()
         cluster.wait_until(lambda: host_states().get(dead.name) == "lost", 30, f"{dead.name} is lost")
 
@@ -42,3 +43,23 @@ def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
         assert wiki.read() == "saved"
         follow("dead-host", "The host is gone for good")
         assert dead.name not in host_states()
+
+
+def test_a_verification_is_repeated_after_the_loss_of_its_host_and_a_protected_resource_is_copied():
+    with JoinedCluster() as cluster:
+        wiki = backups.Store(cluster.add_mini_image().form(), "wiki").apply("10.77.7.1")
+        wiki.write("saved")
+        wiki.wait_until_in_sync()
+        backups.add_repository(cluster, "nas", str(cluster.directory / "nas"))
+        backups.create(cluster, "wiki")
+        cluster.agentctl(cluster.leader(), "set", "wiki", "protected=true")
+        interrupted = backups.backup(cluster, "verify", "wiki", "--no-wait")["job"]["id"]
+        dead = cluster.wait_until(
+            lambda: next((host for host in cluster.hosts if "verify." in host.virsh("list", "--name")), None),
+            backups.SECONDS, "the test VM runs")
+        dead.power_cut()
+        assert backups.ended(cluster, interrupted)["state"] == "failed"
+        assert backups.backup(cluster, "verify", "wiki")["job"]["state"] == "succeeded"
+
+        backups.backup(cluster, "restore", "wiki", "--as", "copy", "--first-address", "10.77.7.2", "--yes")
+        assert backups.Store(cluster, "copy").read() == "saved"

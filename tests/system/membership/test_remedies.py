@@ -278,6 +278,27 @@ def test_a_removed_host_is_added_again(cluster):
     wait_until_whole(cluster)
 
 
+def test_a_witness_takes_the_vote_of_a_removed_host(cluster):
+    patient, peer, third = cluster.patient, cluster.peer, cluster.third
+    patient.power_cut()
+    wait_until_lost(cluster, patient)
+    run_as_root(cluster, peer, f"agentctl host confirm-lost {patient.name}; agentctl host remove {patient.name} --yes")
+    reinstall(cluster, patient)
+    run_as_root(cluster, patient, read_commands("hosts", "Add a host", {"node1": peer.name})[1])
+    cluster.start_new_agent(patient)
+    cluster.wait_until_online()
+    follow(cluster, peer, "small-clusters", "Two hosts: avoid split brain", {"node3": patient.name})
+    wait_until_whole(cluster)
+    third.power_cut()
+    wait_until_lost(cluster, third)  # Only a leader with quorum declares that.
+    power_on(cluster, third)
+    cluster.start_agent(third)
+    wait_until_whole(cluster)
+    for words in ("set", patient.name, "--voter", "no"), ("set", patient.name, "--voter", "yes"), ("undrain", patient.name):
+        cluster.agentctl(peer, "host", *words)
+    wait_until_whole(cluster)
+
+
 def test_a_new_host_follows_the_refusals_of_host_join(cluster):
     """It has created a cluster of its own, has the name of a lost host, and has another address."""
     patient, peer = cluster.patient, cluster.peer
