@@ -19,7 +19,8 @@ def measure_fixture(tmp_path, monkeypatch):
     importlib.machinery.SourceFileLoader("report", str(BENCH / "report")).exec_module(report)
     (tmp_path / "fake").write_text('read -r line <"$0.in" && sed -i 1d "$0.in" && echo "$line"\n',
                                    encoding="utf-8")
-    report.RESULTS, report.environment, report.busy_percent = tmp_path, lambda _: {}, lambda: 0
+    report.RESULTS, report.busy_percent = tmp_path, lambda: 0
+    report.environment = lambda _: {"hardware": "2 cores (Z80)"}
     report.DOCUMENT = tmp_path / "performance.md"
     report.output_of = lambda *_: "abc"
     monkeypatch.setattr(report.os, "sync", lambda: None)
@@ -57,3 +58,8 @@ def test_a_published_section_stays_until_a_run_replaces_it(measure, tmp_path):
     assert measure(1)[1].endswith("\n\n## Fake\n\n| stall | 7 s |")  # The run has failed.
     _, page = measure(1, {"s": 4})
     assert "| 4.0 s |" in page and "| 7 s |" not in page
+
+
+def test_the_processor_is_named_by_the_section_and_not_for_the_whole_page(measure):
+    header, section = measure(1, {"s": 4})[1].split("## Fake")
+    assert "at commit abc, on 2 cores (Z80)." in section and "Z80" not in header
