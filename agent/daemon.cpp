@@ -194,6 +194,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
     agent_.stop();
   }
   [[nodiscard]] int exit_code() const { return exit_code_; }
+  void finish_writes() { store_.finish_writes(); }
 
  private:
   // Heartbeats pass through the main loop and through the thread that libzmq starts here.
@@ -565,6 +566,12 @@ int run_daemon(const Config& config) {
     exit_code = daemon.exit_code();
     std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
     ::alarm(exit_timeout_seconds);
+    if (exit_code == exit_excluded) {
+      // The guard still watches, and would kill an agent whose destructors wait for a slow call.
+      // systemd would then miss the exit status, and restart it.
+      daemon.finish_writes();  // The stored format level refuses the next start.
+      ::_exit(exit_excluded);
+    }
   }
   log::info("agentd stopped");
   return exit_code;

@@ -25,7 +25,9 @@ SqliteStore::SqliteStore(asio::io_context& io, const std::string& directory,
   asio::post(writer_, [] { raise_priority([] {}); });
 }
 
-SqliteStore::~SqliteStore() { writer_.join(); }
+SqliteStore::~SqliteStore() { finish_writes(); }
+
+void SqliteStore::finish_writes() { writer_.join(); }
 
 void SqliteStore::commit(Batch batch, std::function<void()> done) {
   const std::lock_guard guard(mutex_);

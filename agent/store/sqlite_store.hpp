@@ -34,6 +34,9 @@ class SqliteStore : public Store {
   // Queues the batch for the writer thread. Batches that are queued together share one sync.
   void commit(Batch batch, std::function<void()> done) override;
 
+  // Blocks until the queued batches are written. No commit may follow.
+  void finish_writes();
+
  private:
   struct Waiting {
     Batch batch;

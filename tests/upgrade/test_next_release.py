@@ -317,8 +317,11 @@ def test_a_refusing_host_is_fenced_and_learns_the_level_even_without_its_state(c
     assert f"membership/{host.name}, {REFUSAL}" in wait_for_refusal(cluster, host)
     for directory in ("cierzo/membership", "cierzo/state/membership"):
         shutil.rmtree(host.directory / directory)
+    # A call that hangs must not delay the exit, or the guard kills the agent, and systemd restarts it.
+    host.daemons["libvirtd"].signal(signal.SIGSTOP)
     cluster.start_agent(host)
     assert f"cluster: {REFUSAL}" in wait_for_refusal(cluster, host)
+    host.daemons["libvirtd"].signal(signal.SIGCONT)
     assert read_state(host)["catalog"] == [] and state_files(host) == files
     assert all(map(guard_memory.paused, processes.values()))
 
