@@ -18,8 +18,22 @@ namespace {
 using namespace std::chrono_literals;
 using Cause = InternalError::Cause;
 
+// The lanes also give up on work that takes too long by the clock. With a stopped clock, only CPU
+// time counts, so that the result does not depend on the load of the computer.
+struct ExecutorWithStoppableClock : AsioExecutor {
+  using AsioExecutor::AsioExecutor;
+  [[nodiscard]] Time now() const override { return stopped_at.value_or(AsioExecutor::now()); }
+  std::optional<Time> stopped_at = AsioExecutor::now();
+};
+
 struct Lanes : ::testing::Test {
   Lanes() { install_crash_handler(); }
+
+  // Lets the clock run, and returns the error of work that sleeps forever.
+  InternalError fail_by_sleeping(Duration limit) {
+    executor.stopped_at.reset();
+    return fail(::pause, limit);
+  }
 
   // Returns the error of the work, and checks that the lane still serves afterward.
   InternalError fail(std::function<void()> work, Duration limit = 300ms) {
@@ -39,7 +53,7 @@ struct Lanes : ::testing::Test {
   }
 
   asio::io_context io;
-  AsioExecutor executor{io};
+  ExecutorWithStoppableClock executor{io};
   ComputeLanes lanes{executor, 200 << 20};
 };
 
@@ -92,8 +106,8 @@ TEST_F(Lanes, HaltAnEndlessLoop) {
   EXPECT_EQ(error.cause, Cause::limit);
   EXPECT_EQ(error.subject, "shop");
   const std::uint64_t at_halt = rounds;
-  ::malloc_trim(0);           // This call hangs if the halted thread holds its arena's lock.
-  (void)fail(::pause, 20ms);  // Some time passes.
+  ::malloc_trim(0);              // This call hangs if the halted thread holds its arena's lock.
+  (void)fail_by_sleeping(20ms);  // Some time passes.
   EXPECT_EQ(rounds, at_halt);
 }
 
@@ -114,11 +128,12 @@ TEST_F(Lanes, BlameNobodyForTimeThatManyScopesShare) {
       for (std::atomic<int> round = 0; round < 100'000;) ++round;
     }
   });
+  EXPECT_EQ(error.cause, Cause::limit);
   EXPECT_EQ(error.subject, "");
 }
 
 TEST_F(Lanes, BlameNobodyForWorkThatGetsNoCpu) {
-  const InternalError error = fail(::pause, 50ms);
+  const InternalError error = fail_by_sleeping(50ms);
   EXPECT_EQ(error.cause, Cause::busy);
   EXPECT_EQ(error.subject, "");
 }
