@@ -104,6 +104,23 @@ struct Ends {
   }
 };
 
+// TCP ports that no other process of this test uses. Tests run in parallel, and some of them close
+// a port and then expect it to stay free. A UDP socket on the first port serves as the lock.
+struct ReservedPorts {
+  ReservedPorts() {
+    for (; first < end; first += count) {
+      const SocketAddress address = *socket_address(loopback, first);
+      if (::bind(lock.get(), address.get(), address.size) == 0) return;
+    }
+    throw std::runtime_error("other tests have reserved all ports");
+  }
+  [[nodiscard]] std::uint16_t last() const { return first + count - 1; }
+
+  static constexpr std::uint16_t count = 10, end = 28700;
+  std::uint16_t first = 27700;
+  UniqueFd lock{::socket(AF_INET, SOCK_DGRAM, 0)};
+};
+
 class SocketTunnelTest : public testing::Test, protected LogSink {
  protected:
   SocketTunnelTest() {
@@ -117,8 +134,8 @@ class SocketTunnelTest : public testing::Test, protected LogSink {
         directory,
         [this] { return directory_ + "/libvirt-sock"; },
         "",
-        27700,
-        27899,
+        ports_.first,
+        ports_.last(),
         [this](HostId) { return links_; },
         [](const std::string& name, const std::function<void(std::string)>& found) { found(name); },
         [](HostId) { return std::vector<std::string>{loopback}; },
@@ -166,6 +183,7 @@ class SocketTunnelTest : public testing::Test, protected LogSink {
     return listener;
   }
 
+  const ReservedPorts ports_;
   const std::string directory_ =
       ::mkdtemp((fs::temp_directory_path() / "tunnel-XXXXXX").string().data());
   UniqueFd libvirtd_ = listen_unix(directory_ + "/libvirt-sock");
