@@ -440,8 +440,9 @@ void Agent::handle(const election::LeadershipReady& fact) {
       (crashes.is_repeated || crashes.last.subject.find(' ') == std::string::npos);
   const bool is_avoided = (was_expanding || crashes.last.kind == to_string(WorkKind::controller)) &&
                           now() < crashes.started + crash_remembered;
+  // The report does not go through the transport, where a waiting request could overtake it.
   leadership_.begin_term(fact.term, is_avoided ? crashes.last.subject : "",
-                         [this] { reports_.send_to(config_.self); });
+                         [this] { received(config_.self, reports_.next_report()); });
   telemetry_.elected();
 }
 

@@ -35,7 +35,8 @@ void ReportPublisher::update(bool even_if_unchanged) {
   if (report.digest == digest_ && !even_if_unchanged) return;
   digest_ = report.digest;
   election_.set_inventory_digest(digest_);
-  if (const auto leader = node.leader_term()) send(leader->owner, std::move(report));
+  if (const auto leader = node.leader_term())
+    peers_.send(leader->owner, with_number_and_time(std::move(report)));
 }
 
 Report ReportPublisher::current_report() const {
@@ -52,11 +53,11 @@ Report ReportPublisher::current_report() const {
   return report;
 }
 
-void ReportPublisher::send(HostId leader, Report report) {
+Report ReportPublisher::with_number_and_time(Report report) {
   report.number = ++sent_;
   report.wall_seconds = sent_wall_seconds_ = wall_seconds_();
   sent_at_ = executor_.now();
-  peers_.send(leader, std::move(report));
+  return report;
 }
 
 }  // namespace cierzo

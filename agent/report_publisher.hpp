@@ -41,13 +41,15 @@ class ReportPublisher {
   void set_health(const AgentHealth& health);
   [[nodiscard]] const AgentHealth& health() const { return health_; }
 
-  void send_to(HostId leader) { send(leader, current_report()); }
+  void send_to(HostId leader) { peers_.send(leader, next_report()); }
+  // Returns the report that send_to() would send, for a caller that delivers it itself.
+  [[nodiscard]] Report next_report() { return with_number_and_time(current_report()); }
   [[nodiscard]] const std::string& digest() const { return digest_; }
 
  private:
   void update(bool even_if_unchanged);
   [[nodiscard]] Report current_report() const;
-  void send(HostId leader, Report report);
+  [[nodiscard]] Report with_number_and_time(Report report);
 
   const Executor& executor_;
   ElectionDriver& election_;

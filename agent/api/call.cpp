@@ -72,6 +72,7 @@ void run_guarded(const Route* route, const Answer& answer, const std::function<v
 
 bool Call::awaits_catalog() const {
   const Leader* leader = cluster.active_leader();
+  if (leader != nullptr && leader->is_storing_quarantine()) return true;
   return mutates() &&
          (catalog.is_writing() || (leader != nullptr && leader->are_writes_blocking_plans()));
 }

@@ -51,6 +51,8 @@ struct Call : Dependencies {
     return target.route != nullptr && target.route->mutates == Mutates::yes;
   }
   // Returns whether a change must wait for pending writes, or for a plan that writes have starved.
+  // Every request waits for a pending quarantine, because even the status plans, and would meet the
+  // bug that has caused it.
   [[nodiscard]] bool awaits_catalog() const;
   // Answers for a helper, which then returns an empty optional so that its handler stops.
   [[nodiscard]] std::nullopt_t finish(const ApiResponse& response) const {

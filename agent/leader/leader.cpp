@@ -534,7 +534,7 @@ std::vector<HostPremise> Leader::host_premises() const {
 }
 
 void Leader::converge() {
-  if (!is_active() || !quarantining_.empty()) return;
+  if (!is_active() || is_storing_quarantine()) return;
   is_replan_requested_ = planning_.has_value();
   if (is_replan_requested_) return;
   if (now() < next_plan_not_before_) return converge_soon();

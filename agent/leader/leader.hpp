@@ -116,6 +116,9 @@ class Leader {
   [[nodiscard]] bool are_writes_blocking_plans() const {
     return discarded_plans_ % write_blocking_cycle >= discarded_plans_tolerated;
   }
+  // Returns true while a quarantine is on its way into the catalog. Until then, cluster() still
+  // contains the resource that is to blame, so nothing may plan with it. (rule 31: quarantine)
+  [[nodiscard]] bool is_storing_quarantine() const { return !quarantining_.empty(); }
   // Allocates an incarnation for a VM that is started without a command, such as a cloud instance.
   // (rule 16: resume and incarnations)
   [[nodiscard]] Incarnation next_incarnation() { return dispatcher_.next_incarnation(); }

@@ -104,6 +104,31 @@ TEST_F(HandlerTest, AnExceptionInAnyStepIsAnsweredOnceWith500) {
   }
 }
 
+// A monitoring system polls the status, and would crash each leader before its quarantine is
+// stored.
+TEST_F(HandlerTest, NoRequestPlansAResourceWhoseQuarantineIsBeingStored) {
+  inject_ = [](const WorkScope& scope) {
+    EXPECT_FALSE(scope.kind() == WorkKind::planning && scope.subject() == "shop");
+  };
+  Report report;
+  report.host = config_.self;
+  report.process = "second run";
+  report.term = test::term;
+  report.lease_epoch = 1;
+  report.crashed_for = "shop";
+  leader_->handle_report(report);
+  begin(status_);
+  watched_.run_for(200ms);
+  EXPECT_TRUE(statuses_.empty());
+
+  apply(catalog_, {false, {}, {}, leader_cluster_.written_});
+  leader_->catalog_changed(catalog_);
+  leader_cluster_.finish_last_write_(WriteOutcome::committed, "");
+  watched_.run_for(200ms);
+  EXPECT_EQ(statuses_, std::vector{200});
+  EXPECT_NE(body_.find("shop is quarantined"), std::string::npos) << body_;
+}
+
 TEST_F(HandlerTest, ASuspendedRouteDoesNotRun) {
   inline_.suspend("POST /v1/resources/{resource}/stop", 5s);
   EXPECT_EQ(status_of({"POST", "/v1/resources/shop/stop", ""}), 500);

@@ -21,6 +21,7 @@ class FakeCluster : ElectionView, PeerSender, CatalogWriter, EventSink, LeaderOb
   bool leader_lease_ = true, writing_ = false;
   std::vector<std::pair<HostId, Command>> sent_;
   std::vector<election::CatalogChange> written_;
+  WriteDone finish_last_write_;  // No write finishes unless the test calls this.
   std::vector<std::string> events_;
 
  private:
@@ -38,8 +39,9 @@ class FakeCluster : ElectionView, PeerSender, CatalogWriter, EventSink, LeaderOb
     return true;
   }
 
-  void write(std::vector<election::CatalogChange> changes, WriteDone) override {
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
     written_.insert(written_.end(), changes.begin(), changes.end());
+    finish_last_write_ = std::move(done);
   }
   void change_members(std::vector<election::Member>, HostId, WriteDone) override {}
   void confirm_lost(const std::vector<HostId>&, bool, WriteDone) override {}
