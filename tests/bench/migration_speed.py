@@ -31,7 +31,7 @@ BLOCK_MIB = 16
 FILL = f"""set -e
 mkdir /fill; mount -t tmpfs -o size=100% none /fill; cd /fill
 dd if=/dev/urandom of=1 bs=1M count={BLOCK_MIB}
-resize2fs /dev/vda
+until [ $(df -m /data | awk 'END {{print $4}}') -gt {DISK_MIB} ]; do sleep 1; done
 for i in $(seq {DISK_MIB // BLOCK_MIB}); do dd if=1 of=/data/$i bs=1M; done; sync
 for i in $(seq 2 {MEMORY_MIB // BLOCK_MIB}); do dd if=1 of=$i bs=1M; done
 """
@@ -128,7 +128,9 @@ def measure(programs, rounds=3):
         start_plain_vm(cluster, source)
         for guest in (Vm(source, MANAGED), Vm(source, PLAIN)):
             cluster.wait_until(guest.answers, samples.BOOT_SECONDS, f"{guest.name} has booted")
-            status, output = guest.shell(FILL, seconds=120)
+            # Cierzo grows the file system of its own VM, and a second resize2fs beside that would fail.
+            grow = "resize2fs /dev/vda || exit\n" if guest.name == PLAIN else ""
+            status, output = guest.shell(grow + FILL, seconds=120)
             if status != 0:
                 raise RuntimeError(f"cannot fill {guest.name}: {output}")
 
