@@ -57,3 +57,21 @@ def queue(cluster, tmp_path_factory, request):
 
 class TestGridEngine(Scenarios):
     """The common scenarios for Grid Engine."""
+
+    def test_the_jobs_of_a_node_that_has_lost_its_disk_are_requeued_or_end(self, queue):
+        """After the loss of its host, a node returns with a new disk before the qmaster has given up on it."""
+        queue.scale(2)
+        queue.wait(lambda: list(queue.nodes().values()) == [queue.idle] * 2, "both nodes are idle")
+        queue.send_job("again", "queue-compute-1")
+        queue.send_job("once", "queue-compute-2 -r n")
+        for number, job in enumerate(("again", "once"), 1):
+            queue.wait(lambda: queue.process(job, number), "the job runs")
+        queue.wait(lambda: queue.jobs() == {"again": "runs", "once": "runs"}, "the qmaster knows that both jobs run")
+        for number in (1, 2):
+            node = queue.vm("compute", number)
+            assert node.shell("kill -STOP $(pidof sge_execd) && rm -r /var/spool/gridengine/execd/* && sync")[0] == 0
+            node.host.virsh("destroy", node.name)
+        queue.wait(lambda: queue.process("again", 1), "the first job runs again")
+        queue.wait(lambda: "once" not in queue.jobs(), "the second job has ended")
+        assert not queue.process("once", 2)
+        queue.finish("again", 1)
