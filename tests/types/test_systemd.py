@@ -122,6 +122,53 @@ def test_grid_engine_jobs_survive_a_restart_of_the_node_daemon(guest):
     assert head.run("stop") == (0, "")
 
 
+@pytest.fixture(name="grid_node")
+def grid_engine_node(guest):
+    """A started Grid Engine node, which has a head and no jobs."""
+    head, node = (Role(guest, "sge", name) for name in ("head", "compute"))
+    assert head.run("head-start") == (0, "")
+    assert node.run("compute-start") == (0, "")
+    guest.shell(f"{GRID_ENGINE} qdel -f -u worker")  # The jobs of earlier tests.
+    wait_until(lambda: re.search(r" 0/0/1 +\d", guest.shell(f"{GRID_ENGINE} qstat -f")[1]), 120, "the node is idle")
+    yield node
+    assert node.run("stop") == (0, "")
+    assert head.run("stop") == (0, "")
+    guest.shell("pkill -9 -f '^sleep 3000'; pkill -9 '^sge_(shepherd|execd)'")
+
+
+def submit_to_grid_engine(guest, options, state):
+    """Submits a job that sleeps, and waits until qstat shows it in `state`."""
+    output_of(guest, f"su worker -c 'cd /tmp; {GRID_ENGINE} echo exec sleep 3000 | qsub {options} -o /dev/null -j y'")
+    wait_until(lambda: f" {state} " in guest.shell(f"{GRID_ENGINE} qstat -u worker")[1], 120,
+               f"the job has the state {state}", logs=lambda: guest.shell(f"{GRID_ENGINE} qstat -f -u worker")[1])
+
+
+def test_a_grid_engine_job_that_has_not_reached_its_node_runs_later(guest, grid_node):
+    """The qmaster still sends jobs to a lost node. Such a job has never run, so `-r n` is no reason to delete it."""
+    output_of(guest, "kill -STOP $(pidof sge_execd)")
+    submit_to_grid_engine(guest, "-r n", "t")
+    output_of(guest, "kill -9 $(pidof sge_execd)")
+    wait_until(lambda: guest.shell("pgrep -x sge_execd")[0] == 1, 30, "sge_execd has ended")
+    assert grid_node.run("compute-start") == (0, "")
+    assert " worker " in output_of(guest, f"{GRID_ENGINE} qstat -u worker"), "the job was deleted"
+    wait_until(lambda: guest.shell("pgrep -f '^sleep 3000'")[1], 600, "the qmaster has sent the job again")
+
+
+def test_lost_grid_engine_jobs_are_requeued_by_a_repeated_start(guest, grid_node):
+    """On a new disk, systemd starts the daemon before it knows its head. The first start script then fails."""
+    submit_to_grid_engine(guest, "-r y", "r")
+    wait_until(lambda: guest.shell("pgrep -f '^sleep 3000'")[1], 60, "the job runs")
+    output_of(guest, "kill -9 $(pidof sge_execd sge_shepherd); pkill -9 -f '^sleep 3000';"
+              "systemctl stop gridengine-exec; rm -r /var/spool/gridengine/execd/*;"
+              "echo localhost >/var/lib/gridengine/default/common/act_qmaster; systemctl start gridengine-exec")
+    output_of(guest, "chmod a-x /usr/lib/gridengine/qmod")
+    status, text = grid_node.run("compute-start")
+    output_of(guest, "chmod a+x /usr/lib/gridengine/qmod")
+    assert status == 1 and "qmod -rj" in text, text
+    assert grid_node.run("compute-start") == (0, "")
+    wait_until(lambda: guest.shell("pgrep -f '^sleep 3000'")[1], 120, "the job runs again")
+
+
 def test_slurm_jobs_survive_a_restart_of_the_node_daemon(guest):
     if len(output_of(guest, "cat /proc/self/cgroup").splitlines()) > 1:
         # Slurm does not support the hybrid cgroup hierarchy of this kernel, so force cgroup v1.
