@@ -26,6 +26,7 @@ constexpr std::size_t pam_output_max = 1024 * 1024;  // Enough for NGROUPS_MAX g
 
 // Answers each hidden prompt with the password. PAM frees the responses.
 int answer_prompts(int count, const pam_message** prompts, pam_response** responses, void* data) {
+  if (count <= 0) return PAM_CONV_ERR;
   for (int i = 0; i < count; ++i) {
     if (prompts[i]->msg_style == PAM_PROMPT_ECHO_ON) return PAM_CONV_ERR;
   }

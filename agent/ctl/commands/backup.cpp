@@ -393,11 +393,13 @@ int run_repo_list(Context& context) {
                     {print_rate(api::to_integer(repository.rate_bytes_per_second()))},
                     {or_dash(join(repository.resources(), ","))}});
   }
+  if (rows.empty()) {
+    return print_answer(
+        context, view, "there is no repository; add one with: agentctl backup repo add NAME URL\n");
+  }
   return print_answer(
       context, view,
-      rows.empty()
-          ? "there is no repository; add one with: agentctl backup repo add NAME URL\n"
-          : table({{"NAME"}, {"URL"}, {"HOSTS CAN DELETE"}, {"RATE"}, {"RESOURCES"}}, rows));
+      table({{"NAME"}, {"URL"}, {"HOSTS CAN DELETE"}, {"RATE"}, {"RESOURCES"}}, rows));
 }
 
 int run_repo_password(Context& context, const BackupOptions& options) {

@@ -36,20 +36,22 @@ int run_network_list(Context& context) {
                     {or_dash(manifests::join(network.dhcp_servers(), ","))},
                     {std::to_string(network.vm_count())}});
   }
-  return print_answer(
-      context, view,
-      rows.empty()
-          ? "there are no networks; add one with: agentctl network add NAME --bridge BRIDGE\n"
-          : table({{"NAME"},
-                   {"BRIDGE"},
-                   {"VLAN"},
-                   {"CIDR"},
-                   {"GATEWAY"},
-                   {"RANGE"},
-                   {"DNS"},
-                   {"DHCP"},
-                   {"VMS"}},
-                  rows, context.color));
+  if (rows.empty()) {
+    return print_answer(
+        context, view,
+        "there are no networks; add one with: agentctl network add NAME --bridge BRIDGE\n");
+  }
+  return print_answer(context, view,
+                      table({{"NAME"},
+                             {"BRIDGE"},
+                             {"VLAN"},
+                             {"CIDR"},
+                             {"GATEWAY"},
+                             {"RANGE"},
+                             {"DNS"},
+                             {"DHCP"},
+                             {"VMS"}},
+                            rows, context.color));
 }
 
 void wait_for_network(const Context& context, const std::string& name) {

@@ -78,11 +78,14 @@ int run_notify_list(Context& context) {
     if (target.failures() > 0)
       rows.push_back({{"failed " + counted(target.failures(), "time") + ": " + target.error()}});
   }
+  if (rows.empty()) {
+    return print_answer(
+        context, view,
+        "there are no notification targets; add one with: agentctl notify add NAME URL\n");
+  }
   return print_answer(
       context, view,
-      rows.empty()
-          ? "there are no notification targets; add one with: agentctl notify add NAME URL\n"
-          : table({{"NAME"}, {"SERVER"}, {"TO"}, {"AFTER"}, {"LAST SENT"}}, rows, context.color));
+      table({{"NAME"}, {"SERVER"}, {"TO"}, {"AFTER"}, {"LAST SENT"}}, rows, context.color));
 }
 
 int run_notify_test(Context& context, const NotifyOptions& options) {

@@ -62,11 +62,13 @@ int run_token_list(Context& context) {
                                                   : token.expires_at()},
                     {token.created_by()}});
   }
-  return print_answer(context, view,
-                      rows.empty()
-                          ? "there are no tokens; create one with: agentctl token create NAME\n"
-                          : table({{"NAME"}, {"ROLE"}, {"RESOURCES"}, {"EXPIRES"}, {"CREATED BY"}},
-                                  rows, context.color));
+  if (rows.empty()) {
+    return print_answer(context, view,
+                        "there are no tokens; create one with: agentctl token create NAME\n");
+  }
+  return print_answer(
+      context, view,
+      table({{"NAME"}, {"ROLE"}, {"RESOURCES"}, {"EXPIRES"}, {"CREATED BY"}}, rows, context.color));
 }
 
 int run_token_revoke(Context& context, const TokenOptions& options) {

@@ -289,7 +289,8 @@ guard::Slot* GuardClient::free_slot() const {
 }
 
 void GuardClient::put(const ManagedVm& vm, guard::Slot& slot) {
-  const auto index = static_cast<std::size_t>(&slot - shm()->slots.data());
+  SharedMemory& shared = *mapped_->get();  // `slot` lies in it, so it is mapped.
+  const auto index = static_cast<std::size_t>(&slot - shared.slots.data());
   // Forget the slot's previous instance, or its name would refer to the new process.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
   slot.state = SlotState::empty;
@@ -297,7 +298,7 @@ void GuardClient::put(const ManagedVm& vm, guard::Slot& slot) {
                (vm.process.dma ? guard::flag_dma : 0U);
   slot.process.pid = vm.process.pid;
   slot.process.started = vm.process.started;
-  slot.serial = ++shm()->serials;
+  slot.serial = ++shared.serials;
   slot.name.fill('\0');
   vm.name.value.copy(slot.name.data(), guard::name_max);
   slots_[vm.name] = index;
