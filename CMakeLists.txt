@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # The default build is optimized, and keeps its assertions and the line numbers for backtraces.
 set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel")
@@ -12,14 +12,50 @@ option(CIERZO_QUICK "Optimize only the hot libraries; for trials and tests, neve
 option(CIERZO_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(CIERZO_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
 
-if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
-  message(FATAL_ERROR "Clang ${CMAKE_CXX_COMPILER_VERSION} lacks parts of C++20. Use GCC, or install "
-    "clang-19 and run: CXX=clang++-19 cmake --fresh -B ${CMAKE_BINARY_DIR}")
+# Clang is supported too, but takes the C++ library from GCC.
+set(gcc ${CMAKE_CXX_COMPILER})
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22)
+    message(FATAL_ERROR "Clang ${CMAKE_CXX_COMPILER_VERSION} is too old. Use GCC 16, or install "
+      "clang-22 and run: CXX=clang++-22 cmake --fresh -B ${CMAKE_BINARY_DIR}")
+  endif()
+  set(gcc g++)
+endif()
+execute_process(COMMAND ${gcc} -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
+if(NOT gcc_version VERSION_GREATER_EQUAL 16)
+  message(FATAL_ERROR "Cierzo needs GCC 16 or newer, but ${gcc} has the version '${gcc_version}'. Put the "
+    "g++ and c++ of GCC 16 first in PATH, and run: cmake --fresh -B ${CMAKE_BINARY_DIR}")
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)  # By itself, Clang would choose the GCC of the distribution.
+  execute_process(COMMAND ${gcc} -print-libgcc-file-name OUTPUT_VARIABLE libgcc OUTPUT_STRIP_TRAILING_WHITESPACE)
+  cmake_path(GET libgcc PARENT_PATH gcc_directory)
+  add_compile_options(--gcc-install-dir=${gcc_directory})
+  add_link_options(--gcc-install-dir=${gcc_directory})
 endif()
 
-set(CMAKE_CXX_STANDARD 20)
+# The libstdc++ of Debian 12 and 13 is too old for our programs, so they bring that of the compiler.
+# It gets a directory of its own, because the compiler's may have other libraries that hide Debian's.
+# Static linking would put two copies into a process, since Debian's C++ libraries load the shared one.
+execute_process(COMMAND ${gcc} -print-file-name=libstdc++.so.6
+  OUTPUT_VARIABLE libstdcxx OUTPUT_STRIP_TRAILING_WHITESPACE)
+set(cierzo_libstdcxx ${CMAKE_BINARY_DIR}/lib/cierzo/libstdc++.so.6)
+set(stripped ${CMAKE_BINARY_DIR}/CMakeFiles/libstdc++.so.6)  # The self-test's guest has little memory.
+execute_process(COMMAND ${CMAKE_STRIP} --strip-debug -o ${stripped} ${libstdcxx} COMMAND_ERROR_IS_FATAL ANY)
+file(RPATH_REMOVE FILE ${stripped})  # A relative path would now lead to a directory that is not ours.
+configure_file(${stripped} ${cierzo_libstdcxx} COPYONLY)
+# The same search path serves before and after the installation. A separate one for the build would get
+# an empty entry from CMake, so that root would load libraries from the current directory.
+set(CMAKE_INSTALL_RPATH $ORIGIN/../lib/cierzo /usr/lib/cierzo)
+set(CMAKE_BUILD_WITH_INSTALL_RPATH ON)
+if(CIERZO_SANITIZE)  # The libraries of GCC's sanitizers lie beside its libstdc++.
+  cmake_path(GET libstdcxx PARENT_PATH gcc_libraries)
+  list(APPEND CMAKE_INSTALL_RPATH ${gcc_libraries})
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # We have no modules, and the scan would preprocess every source twice.
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
@@ -61,7 +97,7 @@ add_library(cierzo_options INTERFACE)
 target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow)
 # GCC takes each source of a combined unit for a header, where this warning would be right.
 target_compile_options(cierzo_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-# Clang 19 warns about libvirt's casts of callbacks, and about std::stable_sort in libstdc++ 12.
+# Clang warns about libvirt's casts of callbacks, and about std::aligned_storage in Boost.Beast 1.74.
 target_compile_options(cierzo_options INTERFACE
   $<$<CXX_COMPILER_ID:Clang>:-Wno-cast-function-type -Wno-deprecated-declarations>)
 target_include_directories(cierzo_options INTERFACE ${CMAKE_SOURCE_DIR})
@@ -71,12 +107,11 @@ if(CIERZO_SANITIZE)
   target_link_options(cierzo_options INTERFACE -fsanitize=${CIERZO_SANITIZE})
 endif()
 
-# The programs run as root and read what guests and strangers send. The flags are those of the
-# OpenSSF's Compiler Options Hardening Guide that GCC 12 and Clang 14 have.
+# The programs run as root and read what guests and strangers send. The flags come from the
+# OpenSSF's Compiler Options Hardening Guide.
 set(cierzo_hardening -fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS
   "$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>"
-  $<$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},x86_64>:-fcf-protection>
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)  # The assertions make GCC 12 warn wrongly (its bug 105329).
+  $<$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},x86_64>:-fcf-protection>)
 
 # Most of the code waits for the network or the hypervisor, and -O1 compiles in two thirds of the time.
 set(cierzo_light_optimization $<$<CONFIG:RelWithDebInfo>:-O1>)

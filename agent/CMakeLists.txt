@@ -1,7 +1,7 @@
 # The libraries, lowest first, and the programs. tests/lint/rules.cpp enforces the order of the
 # directories, also within a target.
 pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
-# The flags of libzmq's private dependencies differ in the second run of CMake 3.25, which would
+# The flags of libzmq's private dependencies can differ in the second run of CMake, which would
 # compile their users again.
 set_target_properties(PkgConfig::ZMQ PROPERTIES
   INTERFACE_COMPILE_OPTIONS "" INTERFACE_INCLUDE_DIRECTORIES ${ZMQ_INCLUDEDIR})
@@ -26,6 +26,8 @@ pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET GLOBAL libseccomp)
 find_package(CLI11 REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(SQLiteCpp REQUIRED)
+# Debian's SQLiteCpp links SQLite by a name that CMake has deprecated.
+set_target_properties(SQLite::SQLite3 PROPERTIES DEPRECATION "")
 find_package(spdlog REQUIRED)
 
 # The guard links only the clock, so that few things can delay or crash it.

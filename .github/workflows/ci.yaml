@@ -11,13 +11,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        debian: [12, 13]
-        command: [.ci/run, tests/plain-build g++, tests/plain-build clang++-19, tests/debian/check]
+        debian: [bookworm, trixie]
+        command: [.ci/run, tests/plain-build g++, tests/plain-build clang++-22, tests/debian/check]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:${{ matrix.debian }}
+      image: gcc:16-${{ matrix.debian }}
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
+      - name: Install CMake
+        run: >
+          curl --fail --location https://github.com/Kitware/CMake/releases/download/v4.4.4/cmake-4.4.4-linux-x86_64.tar.gz |
+          tar --extract --gzip --strip-components=1 --directory=/usr/local --exclude=man
       - run: ${{ matrix.command }}

@@ -19,6 +19,7 @@ add_custom_target(pages DEPENDS ${pages}/done)
 set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-front cierzo-guard DESTINATION /usr/bin)
 install(TARGETS cierzo-recorder DESTINATION /usr/libexec/cierzo)
+install(FILES ${cierzo_libstdcxx} DESTINATION /usr/lib/cierzo)
 install(FILES agentd.service cierzo-filter.service cierzo-guard.service cierzo-shutdown.service
   DESTINATION /usr/lib/systemd/system)
 install(FILES cierzo.sysusers DESTINATION /usr/lib/sysusers.d RENAME cierzo.conf)

@@ -17,6 +17,8 @@ CAPABLE = {
     "sys/fs/cgroup/memory.max": "max",
     "dev/net/tun": "",
     "bin/dpkg": "echo amd64",
+    "bin/g++": "echo 16.1.0",
+    "bin/cmake": "echo cmake version 4.10.0",
     "bin/df": "echo; echo disk 0 0 50000000",
     "bin/id": "echo 0",
     "bin/nproc": "echo 4",
@@ -68,6 +70,9 @@ def test_each_obstacle_to_vms_is_named_and_fails_the_ci(tmp_path, file, text, re
 @pytest.mark.parametrize("file, text, reason", [
     ("etc/os-release", "ID=fedora VERSION_ID=42 PRETTY_NAME=Fedora", "not Fedora"),
     ("bin/dpkg", "echo i386", "not i386"),
+    ("bin/g++", "echo 14.2.0", "g++ has the version 14.2.0"),
+    ("bin/g++", "exit 127", "GCC 16 or newer, but g++ is missing"),
+    ("bin/cmake", "echo cmake version 3.31.6", "CMake 4.4 or newer"),
     ("proc/meminfo", "MemTotal: 1048576 kB", "there are 1024 MiB"),
     ("bin/df", "echo; echo disk 0 0 2097152", "there are 2 GiB"),
     ("bin/id", "echo 1000", "sudo ")])
