@@ -2,8 +2,6 @@
 // <utility> (pitfall T3: missing include). The implementation is compiled in asio.cpp.
 //
 // Prefer plain handlers to coroutines. In coroutines:
-// - Put no lambda and no `Type{...}` in a co_await expression; g++ 12.2 destroys it twice.
-//   (pitfall T1: double destruction)
 // - Use named functions with arguments by value, because a lambda's captures dangle.
 //   (pitfall T2: dangling captures)
 // - Never use asio::detached, which swallows exceptions. (pitfall T6: discarded exceptions)

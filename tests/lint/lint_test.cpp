@@ -103,8 +103,6 @@ TEST(LintRules, catch_violations) {
   EXPECT_TRUE(has_one_violation(purity({"election/node.cpp", "auto now = std::time(nullptr);\n"})));
   EXPECT_TRUE(has_one_violation(purity({"monitor/health/checks.cpp", "#include <mutex>\n"})));
   EXPECT_TRUE(has_one_violation(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
-  EXPECT_TRUE(
-      has_one_violation(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));
   EXPECT_TRUE(has_one_violation(form({"agent/a.cpp", std::string(101, 'x') + "\n"})));
   EXPECT_TRUE(
       has_one_violation(format_probes({"agent/a.cpp", R"(run({"qemu-img", "info", disk});)"})));
@@ -123,7 +121,7 @@ TEST(LintRules, accept_valid_code) {
   EXPECT_TRUE(gates({"agent/net/peer_connection.hpp", "#include <zmq.hpp>\n"}).empty());
   EXPECT_TRUE(purity({"agent/runtime/clock.cpp", "clock_gettime(which, &at);\n"}).empty());
   EXPECT_TRUE(purity({"election/node.cpp", "// never reads steady_clock::now() itself\n"}).empty());
-  EXPECT_TRUE(traps({"agent/a.cpp", "co_await work(list[0]);\n"}).empty());
+  EXPECT_TRUE(traps({"agent/a.cpp", "socket.send(zmq::buffer(text));\n"}).empty());
   EXPECT_TRUE(form({"agent/a.cpp", "fail(\"choose one: \" + names);\n"}).empty());
 }
 

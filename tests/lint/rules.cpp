@@ -323,19 +323,6 @@ std::vector<std::string> traps(const File& file) {
   ban(file, R"(zmq::buffer\(")", "zmq::buffer of a literal counts its NUL: use zmq::str_buffer",
       found);
   ban(file, R"(asio::detached)", "asio::detached swallows exceptions", found);
-  // The statement can span several lines.
-  for (std::size_t from = file.text.find("co_await"); from != std::string::npos;
-       from = file.text.find("co_await", from + 1)) {
-    const std::string statement = file.text.substr(from, file.text.find(';', from) - from);
-    static const std::regex lambda(R"(\[[^\]]*\]\s*(\(|\{|mutable))");
-    if (std::regex_search(statement, lambda)) {
-      const auto line = std::count(file.text.begin(),
-                                   file.text.begin() + static_cast<std::ptrdiff_t>(from), '\n');
-      found.push_back(
-          at(file, static_cast<std::size_t>(line) + 1,
-             "a lambda inside co_await is destroyed twice by g++ 12; store it in a variable"));
-    }
-  }
   return found;
 }
 

@@ -22,9 +22,8 @@ struct File {
 // arguments.
 [[nodiscard]] std::vector<std::string> purity(const File& file);
 
-// Bans known toolchain traps: zmq::buffer of a literal sends its NUL, g++ 12 destroys a lambda
-// inside a co_await expression twice, and asio::detached swallows exceptions.
-// (docs/design/PITFALLS.md)
+// Bans known toolchain traps: zmq::buffer of a literal sends its NUL, and asio::detached swallows
+// exceptions. (docs/design/PITFALLS.md)
 [[nodiscard]] std::vector<std::string> traps(const File& file);
 
 // Every call of a QEMU tool names the formats of its files, because a guest can forge a header.
