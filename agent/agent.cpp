@@ -26,7 +26,7 @@ constexpr Duration crash_remembered = std::chrono::minutes(1);
 // The key of the cluster's policy in the Notes of each host.
 constexpr const char* settings_note = "settings";
 
-bool names_route(const std::string& subject) { return subject.find(" /") != std::string::npos; }
+bool names_route(const std::string& subject) { return subject.contains(" /"); }
 
 Duration time_since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
 
@@ -435,9 +435,8 @@ void Agent::handle(const election::LeadershipReady& fact) {
   const CrashHistory& crashes = deps_.crashes;
   const bool was_retried = is_crash_settled_ && !node_.local_view().entries.contains(
                                                     quarantine_key({crashes.last.subject}));
-  const bool was_expanding =
-      crashes.last.kind == to_string(WorkKind::expansion) && !was_retried &&
-      (crashes.is_repeated || crashes.last.subject.find(' ') == std::string::npos);
+  const bool was_expanding = crashes.last.kind == to_string(WorkKind::expansion) && !was_retried &&
+                             (crashes.is_repeated || !crashes.last.subject.contains(' '));
   const bool is_avoided = (was_expanding || crashes.last.kind == to_string(WorkKind::controller)) &&
                           now() < crashes.started + crash_remembered;
   // The report does not go through the transport, where a waiting request could overtake it.

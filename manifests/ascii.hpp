@@ -24,7 +24,7 @@ inline constexpr std::string_view decimal_digits = "0123456789", octal_digits = 
 
 // True if `text` is not empty and has only letters, digits and these further characters.
 [[nodiscard]] constexpr bool is_alnum_or(std::string_view text, std::string_view further) {
-  const auto is_allowed = [&](char c) { return is_alnum(c) || further.find(c) != further.npos; };
+  const auto is_allowed = [&](char c) { return is_alnum(c) || further.contains(c); };
   return !text.empty() && std::ranges::all_of(text, is_allowed);
 }
 
@@ -33,7 +33,7 @@ inline constexpr std::string_view decimal_digits = "0123456789", octal_digits = 
                                                    std::string_view characters) {
   std::string out;
   for (const char c : text) {
-    if (characters.find(c) != characters.npos) out += '\\';
+    if (characters.contains(c)) out += '\\';
     out += c;
   }
   return out;

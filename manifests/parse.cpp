@@ -23,13 +23,11 @@ std::string_view skip_comments(std::string_view text) {
 bool looks_like_yaml(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // A byte order mark.
   text = skip_comments(text);
-  if (text.empty() || std::string_view("\"'-{[%").find(text[0]) != std::string_view::npos)
-    return true;
+  if (text.empty() || std::string_view("\"'-{[%").contains(text[0])) return true;
   if (text.starts_with("x-")) return true;  // The key of shared settings; no type has a hyphen.
   const std::size_t colon = text.substr(0, text.find('\n')).find(':');
   if (colon == std::string_view::npos || !is_type_name(text.substr(0, colon))) return false;
-  return colon + 1 == text.size() ||
-         std::string_view(" \t\r\n").find(text[colon + 1]) != std::string_view::npos;
+  return colon + 1 == text.size() || std::string_view(" \t\r\n").contains(text[colon + 1]);
 }
 
 }  // namespace

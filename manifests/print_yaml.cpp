@@ -73,9 +73,9 @@ std::string flow(const Value& value) {
 // True for a text of several lines that a literal block (|) reproduces without further indicators.
 bool is_literal_block(const Value& value) {
   const auto* text = value.get<std::string>();
-  if (!text || text->find('\n') + 1 >= text->size() || text->find('\n') == text->npos) return false;
+  if (!text || text->find('\n') + 1 >= text->size() || !text->contains('\n')) return false;
   if (text->front() == ' ' || text->front() == '\n' || text->ends_with("\n\n")) return false;
-  if (text->find(" \n") != text->npos || text->back() == ' ') return false;
+  if (text->contains(" \n") || text->back() == ' ') return false;
   return std::ranges::all_of(*text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
 }
 

@@ -109,7 +109,7 @@ class TreeBuilder : public YAML::EventHandler {
     scalar.quoted = tag == "!";  // yaml-cpp tags a quoted or block scalar "!", and a plain one "?".
     scalar.text = with_latin_escapes_fixed(value);
     if (scalar.quoted) check_quotes(mark);
-    if (value.find('\0') != std::string::npos) {
+    if (value.contains('\0')) {
       report(scalar.at, "NUL character", "not allowed in a string");
       scalar.text.clear();
     }
@@ -284,7 +284,7 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
     const std::size_t before = place == 0 ? std::string_view::npos : text.rfind('\n', place - 1);
     const std::size_t line = before == std::string_view::npos ? 0 : before + 1;
     const std::size_t indent = text.find_first_not_of(" \t", line);
-    if (text.substr(line, indent - line).find('\t') != std::string_view::npos) {
+    if (text.substr(line, indent - line).contains('\t')) {
       return error_at(std::move(at), "tab in indentation", "indent with spaces");
     }
   }

@@ -21,7 +21,7 @@ std::string without_port(std::string_view host) {
 
 // Returns true for an IP literal, which DNS rebinding cannot affect.
 bool is_address(const std::string& name) {
-  const bool v6 = name.find(':') != name.npos;
+  const bool v6 = name.contains(':');
   return !name.empty() &&
          name.find_first_not_of(v6 ? "0123456789abcdefABCDEF:." : "0123456789.") == name.npos;
 }

@@ -43,9 +43,8 @@ std::optional<std::string> endpoint_of(std::string_view address) {
   }
 
   if (!port.empty() && !is_port(port)) return std::nullopt;
-  const bool known =
-      ipv6 ? manifests::consists_of(host, hexadecimal) && host.find(':') != std::string_view::npos
-           : host == "*" || manifests::is_alnum_or(host, ".-_");
+  const bool known = ipv6 ? manifests::consists_of(host, hexadecimal) && host.contains(':')
+                          : host == "*" || manifests::is_alnum_or(host, ".-_");
   if (!known) return std::nullopt;
   const std::string number = port.empty() ? std::to_string(default_port) : std::string(port);
   const std::string name = ipv6 ? "[" + std::string(host) + "]" : std::string(host);
@@ -74,7 +73,7 @@ bool has_dns_name(std::string_view address) {
   const auto endpoint = endpoint_of(address);
   if (!endpoint) return false;
   const std::string host = host_of(*endpoint);
-  return !parse_ipv4(host) && host.find(':') == std::string::npos;
+  return !parse_ipv4(host) && !host.contains(':');
 }
 
 std::string dns_name_error(const std::string& address) {

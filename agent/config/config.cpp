@@ -286,7 +286,7 @@ class Checks {
         public_key != host.key) {
       // `hosts` only seeds the first start, and need not follow a rotation.
       const std::string retired = retired_keys_file(draft_.config.secret_key_file);
-      if (text_reader && text_reader(retired).find(host.key) != std::string::npos) {
+      if (text_reader && text_reader(retired).contains(host.key)) {
         own->host.key = public_key;
         return;
       }
@@ -320,7 +320,7 @@ class Checks {
     const auto endpoint = endpoint_of(http.listen);
     const std::string host = endpoint ? host_of(*endpoint) : std::string();
     http.address = host == "*" ? "0.0.0.0" : host;
-    if (!parse_ipv4(http.address) && http.address.find(':') == std::string::npos) {
+    if (!parse_ipv4(http.address) && !http.address.contains(':')) {
       return refuse("http.listen",
                     "must be off or an IP address of this host, such as 127.0.0.1:7480, got '" +
                         http.listen + "'");

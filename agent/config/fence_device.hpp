@@ -17,7 +17,7 @@ inline constexpr const char* fence_password_file = "passwd_file";
 [[nodiscard]] inline bool is_fence_secret(const std::string& option) {
   if (option.ends_with("_file") || option.ends_with("_script")) return false;  // Only a path.
   for (const char* word : {"pass", "secret", "token", "community"}) {
-    if (option.find(word) != std::string::npos) return true;
+    if (option.contains(word)) return true;
   }
   return false;
 }

@@ -101,7 +101,7 @@ std::vector<std::string> suggest_options(const Subcommand& subcommand, const std
     if (option.is_positional()) continue;
     // A part of a flag's name says too little: --wait does not mean --no-wait.
     const bool has_word =
-        !option.value_name.empty() && (option.name + "-").find(word.substr(1) + "-") != word.npos;
+        !option.value_name.empty() && (option.name + "-").contains(word.substr(1) + "-");
     if (has_word || manifests::edit_distance(word, option.name) == 1)
       similar.push_back(option.name);
   }

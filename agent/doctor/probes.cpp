@@ -73,7 +73,7 @@ void require_nfs_locks(const Question&, Facts&) {
     if ((type != "nfs" && type != "nfs4") || !options.starts_with("rw,")) continue;
     for (const std::string option :
          {"soft", "softerr", "nolock", "local_lock=all", "local_lock=posix"}) {
-      if ((options + ",").find("," + option + ",") != options.npos)
+      if ((options + ",").contains("," + option + ","))
         found.push_back(path + " is mounted with " + option);
     }
   }

@@ -96,7 +96,7 @@ std::optional<EchoPath> echo_path_of(int connection) {
 
 void EchoProbe::open(const EchoPath& path) {
   path_ = path;
-  is_ipv6_ = path.remote.find(':') != std::string::npos;
+  is_ipv6_ = path.remote.contains(':');
   secret_ = std::random_device()();
   constexpr int type = SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, on = 1;
   socket_ = UniqueFd(is_ipv6_ ? ::socket(AF_INET6, type, IPPROTO_ICMPV6)

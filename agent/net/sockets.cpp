@@ -56,7 +56,7 @@ zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpo
   socket.set(zmq::sockopt::tcp_keepalive_cnt, keepalive_seconds);
   socket.set(zmq::sockopt::backlog, connections_waiting);
   socket.set(zmq::sockopt::handshake_ivl, handshake_within);
-  socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
+  socket.set(zmq::sockopt::ipv6, endpoint.contains('['));
   socket.set(zmq::sockopt::curve_server, true);
   socket.set(zmq::sockopt::curve_secretkey, secret_key);
   // Without this, a missing ZAP handler would admit every client. (pitfall S1: CURVE without ZAP)
@@ -89,7 +89,7 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   // A connection whose messages TCP cannot deliver ends after the timeout. An idle one is tested
   // with Hello, and not with libzmq's pings. (pitfall Z11: heartbeats abort a slow receiver)
   socket.set(zmq::sockopt::tcp_maxrt, count(timeout));
-  socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
+  socket.set(zmq::sockopt::ipv6, endpoint.contains('['));
   socket.set(zmq::sockopt::curve_serverkey, server_key);
   socket.set(zmq::sockopt::curve_publickey, own.public_key);
   socket.set(zmq::sockopt::curve_secretkey, own.secret_key);

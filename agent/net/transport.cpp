@@ -226,7 +226,7 @@ void Transport::Impl::bind() {
   watch_connections(socket);  // Before any client can connect.
   for (const std::string& endpoint : endpoints) {
     try {
-      socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
+      socket.set(zmq::sockopt::ipv6, endpoint.contains('['));
       socket.bind(endpoint);
     } catch (const zmq::error_t& error) {
       // The monitor must not outlive its reader. (pitfall Z10: blocking socket monitor)

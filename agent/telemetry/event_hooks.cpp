@@ -22,7 +22,7 @@ namespace fs = std::filesystem;
 constexpr std::size_t lines_max = 20;  // Lines of output that are logged for each run.
 
 bool is_ignored_name(const std::string& name) {
-  return name.starts_with('.') || name.ends_with('~') || name.find(".dpkg-") != name.npos;
+  return name.starts_with('.') || name.ends_with('~') || name.contains(".dpkg-");
 }
 
 void log_result(const std::string& program, const HookEvent& event, const HookResult& end) {

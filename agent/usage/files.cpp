@@ -48,7 +48,7 @@ void UsageFiles::write(const std::string& series, std::int64_t time,
 }
 
 void UsageFiles::read(const std::string& series, std::int64_t shift, UsageHistory& history) const {
-  if (series.find('/') != series.npos) return;  // The name comes from another host.
+  if (series.contains('/')) return;  // The name comes from another host.
   std::ifstream file(directory_ + "/" + series, std::ios::binary);
   RingSlot slot;
   for (std::uint32_t index = 0;

@@ -52,7 +52,7 @@ void record_script_result(GuestMonitor& monitor, const RunScript& run, bool ok) 
   switch (run.kind) {
     case ScriptKind::start:
       monitor.note_role_started(run.role, run.input.digest, ok);
-      if (ok && run.text.find("CIERZO_OUTPUTS") != run.text.npos) monitor.refresh_outputs();
+      if (ok && run.text.contains("CIERZO_OUTPUTS")) monitor.refresh_outputs();
       return;
     case ScriptKind::stop:
       if (ok) monitor.note_role_stopped(run.role, run.input.digest);

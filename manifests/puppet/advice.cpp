@@ -70,8 +70,7 @@ std::string_view statement_advice(std::string_view rest) {
 std::string_view operator_advice(std::string_view rest) {
   if (rest.starts_with("?")) return no_selectors;
   if (rest.starts_with("(") || rest.starts_with(".")) return no_functions;
-  if (rest.size() > 1 && rest[0] == '=' &&
-      std::string_view(">=~").find(rest[1]) == std::string_view::npos) {
+  if (rest.size() > 1 && rest[0] == '=' && !std::string_view(">=~").contains(rest[1])) {
     return "chained assignments are not supported";
   }
   if (rest.starts_with("[")) return no_indexing;

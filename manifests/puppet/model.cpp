@@ -170,7 +170,7 @@ void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   variable_ = std::string(name);
   variable_at_ = source_.at(offset);
   const bool starts_correctly = name[0] == '_' || is_lower(name[0]);
-  if (!starts_correctly || name.find(':') != std::string_view::npos) {
+  if (!starts_correctly || name.contains(':')) {
     report(error_at(variable_at_, "$" + variable_,
                     "a variable name must start with a lowercase letter or _, followed by letters, "
                     "digits and _"));

@@ -77,7 +77,7 @@ struct Reader {
   }
 
   void remember_string(std::size_t begin, std::size_t size) {
-    if (source.text().substr(begin, size).find('\n') == std::string_view::npos) return;
+    if (!source.text().substr(begin, size).contains('\n')) return;
     string_at = begin;
     string_end = begin + size;
   }
@@ -141,7 +141,7 @@ class Brackets {
   bool take(char c) {
     constexpr std::string_view opening = "[{(";
     constexpr std::string_view closing = "]})";
-    if (opening.find(c) != std::string_view::npos) {
+    if (opening.contains(c)) {
       open_ += c;
       ++count_[index(c)];
     }

@@ -64,7 +64,7 @@ class TraceReader {
       return;
     }
     const bool is_first = !is_csv_.has_value();
-    if (is_first) is_csv_ = line.find(',') != line.npos;
+    if (is_first) is_csv_ = line.contains(',');
     if (!*is_csv_) return read_job(fields);
     if (!is_first || manifests::parse_double(fields[0].text)) read_sample(fields);
   }

@@ -65,7 +65,7 @@ bool same_facts(const ProbeResult& result, const ProbeResult& other) {
 // with 143.
 bool has_timed_out(const GuestProgress& progress) {
   return was_killed(progress) || progress.exit_code == 28 || progress.exit_code == 143 ||
-         progress.last_lines.find("timed out") != std::string::npos;
+         progress.last_lines.contains("timed out");
 }
 
 }  // namespace
@@ -352,7 +352,7 @@ void GuestMonitor::handle_metrics_result(const RoleCheck& metrics, const GuestPr
   if (has_counter && now - last.at < metrics.every / 2) return;
   Sample sample{read_load(progress.last_lines), parse_metrics(progress.last_lines), now};
   // With its other metrics, an instance whose load is invalid would pass for an idle one.
-  if (!sample.load && ("\n" + progress.last_lines).find("\nload=") != std::string::npos)
+  if (!sample.load && ("\n" + progress.last_lines).contains("\nload="))
     std::erase_if(sample.values, [](const auto& value) { return value.first != cpu_counter; });
   add_rates(sample.values, last.values, now - last.at);
   const bool same = sample.load == last.load && sample.values == last.values;

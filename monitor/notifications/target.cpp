@@ -74,7 +74,7 @@ std::vector<TargetError> find_target_errors(const Target& target) {
     return {{"url", "must be like smtp://HOST:587, smtps://HOST or https://HOST/PATH"}};
   }
   // A password with a slash would otherwise end up in the part that is shown.
-  const bool has_login = url.authority.find('@') != url.authority.npos;
+  const bool has_login = url.authority.contains('@');
   const std::size_t port =
       url.authority.ends_with(']') ? url.authority.npos : url.authority.rfind(':');
   if (has_login ||
@@ -100,8 +100,8 @@ std::vector<TargetError> find_target_errors(const Target& target) {
   const char* const one_line = "must be one line of at most 2048 bytes";
   if (!is_credential(target.user)) errors.push_back({"user", one_line});
   if (!is_credential(target.password.reveal())) errors.push_back({"password", one_line});
-  if (!target.ca.empty() && (target.ca.size() > ca_bytes_max ||
-                             target.ca.find("-----BEGIN CERTIFICATE-----") == target.ca.npos)) {
+  if (!target.ca.empty() &&
+      (target.ca.size() > ca_bytes_max || !target.ca.contains("-----BEGIN CERTIFICATE-----"))) {
     errors.push_back({"ca", "must contain certificates in PEM, and have at most 64 KiB"});
   }
   if (target.after < Duration::zero() || target.after > after_max)

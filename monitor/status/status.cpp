@@ -385,7 +385,7 @@ class Reporter {
   static void add_dead_disk(const HostView& host, InstanceStatus& status) {
     status.health = Health::failing;
     Reason reason{ReasonCode::disk_unavailable, reconciler::describe_dead_disk(host)};
-    if (status.reason.text.find(reason.text) != std::string::npos) return;
+    if (status.reason.text.contains(reason.text)) return;
     append(reason, status.reason);
     status.reason = std::move(reason);
   }

@@ -50,7 +50,7 @@ bool opens_on(const TimeWindow& window, int day) { return (window.days >> day & 
 
 std::optional<TimeWindow> parse_time_window(std::string_view text) {
   const std::size_t space = text.find(' ');
-  const bool has_times = space != text.npos || text.find(':') != text.npos;
+  const bool has_times = space != text.npos || text.contains(':');
   const bool has_days = space != text.npos || !has_times;
   const auto days = has_days ? parse_days(text.substr(0, space)) : every_day;
   if (!days) return std::nullopt;

@@ -46,9 +46,8 @@ std::string normalize_repository_url(const std::string& url, std::string& error)
   const std::string authority = text.substr(begin, text.find('/', begin) - begin);
   const std::size_t at = authority.rfind('@');
   if ((!is_remote && !text.starts_with('/')) || std::ranges::any_of(text, manifests::is_control) ||
-      (is_remote &&
-       (authority.empty() || authority[0] == '-' || authority.find("@-") != authority.npos ||
-        authority.find("[-") != authority.npos))) {
+      (is_remote && (authority.empty() || authority[0] == '-' || authority.contains("@-") ||
+                     authority.contains("[-")))) {
     error =
         "a repository must be an absolute path, sftp:USER@HOST:/PATH, "
         "s3:https://SERVER/BUCKET or rest:https://SERVER/PATH";

@@ -28,7 +28,7 @@ std::string IpPrefix::text() const {
 
 std::optional<IpPrefix> parse_address(std::string_view text) {
   std::array<char, INET6_ADDRSTRLEN> terminated{};
-  if (text.size() >= terminated.size() || text.find('\0') != text.npos) return std::nullopt;
+  if (text.size() >= terminated.size() || text.contains('\0')) return std::nullopt;
   std::ranges::copy(text, terminated.begin());
   IpPrefix address{is_ipv6(text)};
   address.length = address.bits();

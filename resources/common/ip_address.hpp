@@ -35,9 +35,7 @@ struct IpPrefix {
 [[nodiscard]] std::optional<IpPrefix> parse_prefix(std::string_view text);
 
 // True for the text of an IPv6 address. It does not check that the text is valid.
-[[nodiscard]] inline bool is_ipv6(std::string_view address) {
-  return address.find(':') != address.npos;
-}
+[[nodiscard]] inline bool is_ipv6(std::string_view address) { return address.contains(':'); }
 
 // Returns why no VM can have the address ("is a loopback address"), or an empty string.
 [[nodiscard]] std::string_view why_address_is_unusable(const IpPrefix& address);

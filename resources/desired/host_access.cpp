@@ -18,7 +18,7 @@ bool has_image_suffix(const std::string& path) {
 
 bool is_below(const std::string& path, std::string directory) {
   if (!directory.ends_with('/')) directory += '/';
-  return directory != "/" && path.starts_with(directory) && path.find('\0') == path.npos &&
+  return directory != "/" && path.starts_with(directory) && !path.contains('\0') &&
          std::filesystem::path(path).lexically_normal().string() == path;
 }
 

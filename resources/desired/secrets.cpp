@@ -82,7 +82,7 @@ std::vector<std::string> restore_hidden_secrets(Resource& declared, const Resour
   const auto known = secret_texts(stored);
   std::vector<std::string> errors;
   for (const auto& [key, secret] : secret_texts(declared)) {
-    if (secret.text.reveal().find(stored_secret) == std::string::npos) continue;
+    if (!secret.text.reveal().contains(stored_secret)) continue;
     const auto found = known.find(key);
     if (found != known.end() && hidden_text(found->second) == secret.text) {
       secret.replace(found->second.text.reveal());

@@ -76,7 +76,7 @@ BackupTargets backup_targets(const std::string& xml, const VmMetadata& metadata,
                               name.empty() ? path_of_layer(disk) : name};
     if (volume != metadata.volumes.end()) {
       targets[volume->first] = target;
-    } else if (root_path.empty() ? name.find("." + metadata.instance.value + ".") != name.npos
+    } else if (root_path.empty() ? name.contains("." + metadata.instance.value + ".")
                                  : has_file(disk, root_path)) {
       targets.emplace("", target);
     }
@@ -108,7 +108,7 @@ std::string isolated_xml(const std::string& xml, const Isolation& isolation) {
   for (const pugi::xml_node node : domain.children()) {
     // An element with a prefix, such as qemu:commandline, can add any device.
     const std::string_view name = node.name();
-    if (name == "metadata" || name.find(':') != name.npos) unwanted.push_back(node);
+    if (name == "metadata" || name.contains(':')) unwanted.push_back(node);
   }
   for (const pugi::xml_node device : devices.children()) {
     if (!is_harmless(device, isolation)) unwanted.push_back(device);

@@ -41,7 +41,7 @@ inline constexpr std::string_view scratch_file_prefix = "/cierzo@scratch-";
 
 // True when the text, such as QEMU's name of a file, contains a scratch_file_suffix().
 [[nodiscard]] inline bool names_scratch_file(const std::string& text) {
-  return text.find(scratch_file_prefix) != std::string::npos;
+  return text.contains(scratch_file_prefix);
 }
 
 struct Isolation {

@@ -228,7 +228,7 @@ void add_volume(xml_node devices, const VolumeDisk& file, const DomainInput& inp
   }
   const xml_node disk = disk_at_target(devices, file.name, placed);
   const std::string machine = value_of(devices.parent().child("os").child("type"), "machine");
-  if (disk_bus(disk) == "ide" && machine.find("q35") != machine.npos)
+  if (disk_bus(disk) == "ide" && machine.contains("q35"))
     throw std::invalid_argument("a Q35 machine has no IDE; put the volume " + file.name +
                                 " on sata");
   set_medium(disk, file.path, file.format);

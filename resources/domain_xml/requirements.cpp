@@ -209,8 +209,8 @@ class RequirementList {
     add(Need::network, value_of(listen, "network"));
     if (listen.attribute("network")) return;
     const std::string address = listen ? value_of(listen, "address") : value_of(graphics, "listen");
-    const bool is_numeric = address.find(':') != address.npos ||
-                            address.find_first_not_of("0123456789.") == address.npos;
+    const bool is_numeric =
+        address.contains(':') || address.find_first_not_of("0123456789.") == address.npos;
     const bool is_on_every_host =
         address.starts_with("127.") || address == "0.0.0.0" || address == "::" || address == "::1";
     if (is_numeric && !is_on_every_host) add(Need::address, address);

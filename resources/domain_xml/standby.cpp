@@ -59,8 +59,7 @@ std::string standby_xml(const std::string& whole, const Volumes& volumes) {
   const std::vector<xml_node> disks = find_volume_disks(devices, volumes);
   const auto is_scsi = [](xml_node disk) { return has_value(disk.child("target"), "bus", "scsi"); };
   const std::string machine = value_of(domain.child("os").child("type"), "machine");
-  if (machine.find("q35") != machine.npos && !std::ranges::all_of(disks, is_scsi))
-    add_root_ports(devices);
+  if (machine.contains("q35") && !std::ranges::all_of(disks, is_scsi)) add_root_ports(devices);
   if (domain.child("qemu:override") && std::ranges::any_of(disks, is_scsi))
     disable_scsi_unmap_by_default(domain);
   for (const xml_node disk : disks) devices.remove_child(disk);

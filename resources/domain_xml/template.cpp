@@ -60,7 +60,7 @@ pugi::xml_parse_result parse_with_marks(std::string_view text, const std::vector
 // `holder` is an attribute or a text node.
 void replace_marks(auto holder, const PlaceholderValues& values) {
   const std::string_view text = holder.value();
-  if (text.find(placeholder_mark) == text.npos) return;
+  if (!text.contains(placeholder_mark)) return;
   std::string filled;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == placeholder_mark && i + 1 < text.size()) {

@@ -329,7 +329,7 @@ std::string replica_rules(const FilterInput& input) {
           "    tcp dport {0} ip6 saddr {{ {2} }} accept\n",
           port, elements(sources.v4), elements(sources.v6));
     }
-    if (rules.find(fmt::format("dport {} ", port)) != rules.npos)
+    if (rules.contains(fmt::format("dport {} ", port)))
       rules += fmt::format("    tcp dport {} drop\n", port);
   }
   return rules;

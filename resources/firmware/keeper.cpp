@@ -82,7 +82,7 @@ bool has_vm_ended(const KeeperOrder& order) {
 // Process IDs are reused.
 bool is_its_swtpm(const KeeperOrder& order) {
   const std::string command = file_text(process_directory(order.swtpm) + "/cmdline");
-  return order.swtpm > 0 && command.find(order.files.tpm_directory()) != command.npos;
+  return order.swtpm > 0 && command.contains(order.files.tpm_directory());
 }
 
 void continue_swtpm(const KeeperOrder& order) {

@@ -46,7 +46,7 @@ std::string make_patch(const std::string& uuid, std::vector<std::string> saved,
 std::optional<std::string> apply_patch(std::string_view patch, const std::string& uuid,
                                        std::string variables) {
   const std::string_view result = take_patch_line(patch), fits = take_patch_line(patch);
-  if (fits.find(digest_for(uuid, variables)) == fits.npos) return std::nullopt;
+  if (!fits.contains(digest_for(uuid, variables))) return std::nullopt;
   while (!patch.empty()) {
     const auto at = manifests::parse_number<std::size_t>(std::string(take_patch_line(patch)));
     if (!at || *at >= variables.size()) return std::nullopt;

@@ -66,7 +66,7 @@ std::string digest_to_report(const std::string& stored, int resizes) {
 }
 
 std::string digest_after_script(const std::string& to_store, const std::string& output) {
-  return output.find(lack_message) == std::string::npos ? to_store : to_store + lack_mark;
+  return !output.contains(lack_message) ? to_store : to_store + lack_mark;
 }
 
 bool lacks_hardware(const std::string& stored) { return stored.ends_with(lack_mark); }

@@ -91,7 +91,7 @@ std::string agent_request(const char* command, Json arguments) {
 Json read_answer(std::string_view text) {
   const auto brackets = std::ranges::count_if(text, [](char c) { return c == '{' || c == '['; });
   if (text.size() > manifests::text_max || brackets > manifests::nesting_max ||
-      text.find('\0') != text.npos) {
+      text.contains('\0')) {
     return nullptr;
   }
   Json answer = Json::parse(text, nullptr, /*allow_exceptions=*/false);
@@ -142,12 +142,12 @@ std::optional<std::string> command_error(const GuestCommand& command) {
     return "'" + readable(command.log) + "' is not a valid name for a log file in the guest";
   }
   const auto good = [](const std::string& text) {
-    return manifests::is_utf8(text) && text.find('\0') == std::string::npos;
+    return manifests::is_utf8(text) && !text.contains('\0');
   };
   bool text = good(command.script);
   for (const auto& [name, value] : command.environment) {
     text = text && good(name) && good(value);
-    if (name.empty() || name.find('=') != std::string::npos) {
+    if (name.empty() || name.contains('=')) {
       return "'" + readable(name) + "' is not a valid name for an environment variable";
     }
     if (value.size() > part_size)

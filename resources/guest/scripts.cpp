@@ -421,7 +421,7 @@ std::string configure_script(const Configure& configure,
   for (const GuestInterface& interface : interfaces) {
     for (const std::string& server : interface.dns) {
       const std::string line = "nameserver " + server + "\n";
-      if (resolv.find(line) == resolv.npos) resolv += line;
+      if (!resolv.contains(line)) resolv += line;
     }
   }
   std::string text = first_line("configure", "", configure.digest);

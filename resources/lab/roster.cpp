@@ -28,7 +28,7 @@ bool starts_like_key(std::string_view text) {
 std::string take_field(std::string_view line, std::size_t& at) {
   std::string field;
   bool quoted = false;
-  for (; at < line.size() && (quoted || separators.find(line[at]) == separators.npos); ++at) {
+  for (; at < line.size() && (quoted || !separators.contains(line[at])); ++at) {
     if (line[at] != '"') {
       field += line[at];
     } else if (quoted && line.substr(at).starts_with("\"\"")) {
@@ -89,7 +89,7 @@ std::string csv_quoted(const std::string& text) {
 }  // namespace
 
 RosterLine parse_roster_line(std::string_view line) {
-  if (line.find("PRIVATE KEY") != line.npos) {
+  if (line.contains("PRIVATE KEY")) {
     return {{}, "is a private key; use the public key (.pub) instead", 0};
   }
   if (std::ranges::count(line, '"') % 2 != 0) return {{}, "a quote is not closed", line.rfind('"')};
@@ -109,7 +109,7 @@ RosterLine parse_roster_line(std::string_view line) {
     const std::size_t offset = std::min(line.find_first_not_of(' ', at), line.size());
     std::string field = take_field(line, at);
     if (field.empty()) continue;
-    const bool is_key = starts_like_key(field) || field.find(" AAAA") != field.npos;
+    const bool is_key = starts_like_key(field) || field.contains(" AAAA");
     if (is_second && !is_key) {
       if (field.size() > full_name_max || std::ranges::any_of(field, manifests::is_control)) {
         return {{}, "a full name must be one line of at most 100 bytes", offset};

@@ -90,7 +90,7 @@ std::set<std::string> all_own_addresses() {
 }
 
 bool is_own_address(const std::string& address) {
-  const int family = address.find(':') == address.npos ? AF_INET : AF_INET6;
+  const int family = !address.contains(':') ? AF_INET : AF_INET6;
   in6_addr bytes{};  // An in6_addr is large enough for both.
   return inet_pton(family, address.c_str(), &bytes) == 1 &&
          all_own_addresses().contains(print_ip(family, &bytes));

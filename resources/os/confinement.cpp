@@ -122,7 +122,7 @@ bool unmap_shared_memory() {
     char dash = 0;
     std::string rights;  // "rw-s"
     std::istringstream(line) >> std::hex >> begin >> dash >> end >> rights;
-    if (!rights.ends_with('s') || rights.find('w') == rights.npos) continue;
+    if (!rights.ends_with('s') || !rights.contains('w')) continue;
     if (::munmap(reinterpret_cast<void*>(begin), end - begin) != 0) return false;
   }
   return !mappings.empty();

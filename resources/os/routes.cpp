@@ -44,7 +44,7 @@ HostRoute read_route(const RouteMessage& reply, std::size_t attribute_bytes) {
 }  // namespace
 
 HostRoute find_host_route(const std::string& address) {
-  const bool is_v6 = address.find(':') != address.npos;
+  const bool is_v6 = address.contains(':');
   const rtattr destination{static_cast<unsigned short>(sizeof(rtattr) + (is_v6 ? 16 : 4)), RTA_DST};
   RouteMessage message{};
   message.header.nlmsg_len = static_cast<std::uint32_t>(route_head_bytes + destination.rta_len);

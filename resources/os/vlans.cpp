@@ -45,7 +45,7 @@ VlanTable parse_vlan_table(const std::string& text) {
     const int count = std::sscanf(ids.c_str(), "%4d-%4d", &range.first, &range.last);
     if (count < 1) continue;
     if (count == 1) range.last = range.first;
-    range.is_native = line.find("PVID Egress Untagged") != line.npos;
+    range.is_native = line.contains("PVID Egress Untagged");
     table[port].push_back(range);
   }
   return table;

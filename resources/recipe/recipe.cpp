@@ -48,7 +48,7 @@ class RecipeReader {
       fields_.error(root.find("image")->at, "image", error);
     }
     recipe.base = required_text(root, "", "base");
-    if (recipe.base.find('/') != std::string::npos) {
+    if (recipe.base.contains('/')) {
       fields_.error(root.find("base")->at, "base",
                     "must be the name of an image; add a file or URL with: agentctl image import");
     }

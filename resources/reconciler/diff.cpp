@@ -127,8 +127,7 @@ class Details {
     for (const std::string& name : names) {
       const std::string was = value_or(before, name), is = value_or(after, name);
       if (was == is) continue;
-      if (secret || std::max(was.size(), is.size()) > shown_max ||
-          (was + is).find('\n') != std::string::npos) {
+      if (secret || std::max(was.size(), is.size()) > shown_max || (was + is).contains('\n')) {
         lines.push_back(name + ": changed");
       } else {
         compare(name, was.empty() ? "not set" : was, is.empty() ? "not set" : is);

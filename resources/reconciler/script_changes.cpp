@@ -99,7 +99,7 @@ void add_passwords_of_line(const std::string& line, std::set<std::string>& found
   for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   const auto add = [&](const std::string& value) {
     // A variable, a path or an address only refers to a secret.
-    if (!value.empty() && value.find_first_of("$/`") != 0 && value.find("://") == value.npos &&
+    if (!value.empty() && value.find_first_of("$/`") != 0 && !value.contains("://") &&
         found.size() < guessed_secrets_max)
       found.insert(value);
   };
@@ -148,9 +148,9 @@ std::vector<Secret> find_script_secrets(const DesiredResource& before,
       bool is_in_key = false;
       for (const std::string& line : split_script(text)) {
         // A script can have a whole key in one line.
-        const bool is_marker = line.find("PRIVATE KEY-----") != line.npos;
+        const bool is_marker = line.contains("PRIVATE KEY-----");
         if (is_marker || is_in_key) found.emplace(trimmed(line));
-        if (is_marker) is_in_key = line.find("-----END") == line.npos;
+        if (is_marker) is_in_key = !line.contains("-----END");
         add_passwords_of_line(line, found);
       }
     }
@@ -192,7 +192,7 @@ std::map<std::string, ComparedFile> files_to_compare(const Type& type) {
   std::map<std::string, ComparedFile> files;
   for (const auto& [name, text] : type.files) {
     const auto includes_it = [&file = text](const auto& script) {
-      return script.second.find(file) != std::string::npos;
+      return script.second.contains(file);
     };
     if (name == roles_file) {
       files["role settings"] = {print_role_settings(text, true)};

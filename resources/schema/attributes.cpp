@@ -53,7 +53,7 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
     std::string text;
     for (const Value& element : *array) {
       const auto line = scalar_text(element);
-      if (!line || line->find('\n') != std::string::npos) return std::nullopt;
+      if (!line || line->contains('\n')) return std::nullopt;
       text += (text.empty() ? "" : "\n") + *line;
     }
     return text;
@@ -119,7 +119,7 @@ std::optional<std::string> FieldReport::read_text(const std::string& file, const
 
 bool is_time_zone(const std::string& name, const FileReader& read_file) {
   if (name == "UTC") return true;
-  if (name.empty() || !manifests::is_upper(name[0]) || name.find('.') != name.npos) return false;
+  if (name.empty() || !manifests::is_upper(name[0]) || name.contains('.')) return false;
   std::string ignored;
   return read_file(time_zone_directory + name, ignored).value_or("").starts_with(time_zone_magic);
 }

@@ -207,7 +207,7 @@ class AutoscaleReader : FieldReport {
   // Accepts ROLE.NAME, or NAME for a metric of the autoscaled role.
   MetricRef read_metric(const Entry& entry) {
     std::string text = scalar_text(entry.value).value_or("");
-    if (text.find('.') == text.npos) text = role_.name.value + "." + text;
+    if (!text.contains('.')) text = role_.name.value + "." + text;
     std::vector<std::string> known;
     for (const auto& [name, spec] : context_.resource.roles) {
       known.push_back(name.value + "." + cpu_metric);

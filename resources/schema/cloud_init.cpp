@@ -35,12 +35,12 @@ std::optional<std::string> read_secret_file(const Value& value, const std::strin
 // Returns why the line is not a public key, or an empty string. Options can precede the key. Every
 // OpenSSH key starts with a length field, which is AAAA in Base64.
 std::string_view key_error(std::string_view line) {
-  if (line.find("PRIVATE KEY") != line.npos) {
+  if (line.contains("PRIVATE KEY")) {
     return "is a private key; use the public key (.pub) instead";
   }
   const bool printable = std::ranges::none_of(
       line, [](char c) { return static_cast<unsigned char>(c) < 0x20 && c != '\t'; });
-  if (!printable || line.size() > key_max || line.find(" AAAA") == line.npos) {
+  if (!printable || line.size() > key_max || !line.contains(" AAAA")) {
     return "must be an OpenSSH public key (ssh-ed25519 AAAA...), or the absolute path of a file of "
            "keys";
   }

@@ -317,7 +317,7 @@ class ResourceReader {
 
   // The value is a path, or the XML itself.
   void read_template(const Entry& entry, const std::string& value) {
-    const bool is_xml = !value.starts_with('/') && value.find('<') != value.npos;
+    const bool is_xml = !value.starts_with('/') && value.contains('<');
     const std::string path = is_xml ? "vm_domain" : value;
     if (!is_xml && !path.starts_with('/')) {
       return reject(entry, "must be the absolute path of a file");

@@ -42,7 +42,7 @@ std::string shown(const Word& word) { return manifests::shown(Value{word.text, w
 bool is_image(const std::string& text) {
   if (std::ranges::any_of(text, [](unsigned char c) { return c < 0x20; })) return false;
   if (text.starts_with('/')) return text.size() > 1 && text.back() != '/';
-  return !text.empty() && text != "." && text != ".." && text.find('/') == std::string::npos;
+  return !text.empty() && text != "." && text != ".." && !text.contains('/');
 }
 
 class Reader : FieldReport {
@@ -355,11 +355,10 @@ class Reader : FieldReport {
         error(image.at, "the path of an image must have at most " +
                             std::to_string(image_path_bytes_max) + " bytes");
       } else if (!is_image(image.text)) {
-        error(image.at, "an image must be an absolute path or the name of a file, got " +
-                            shown(image) +
-                            (image.text.find("://") == std::string::npos
-                                 ? ""
-                                 : "; fetch it with: agentctl image import URL"));
+        error(
+            image.at,
+            "an image must be an absolute path or the name of a file, got " + shown(image) +
+                (!image.text.contains("://") ? "" : "; fetch it with: agentctl image import URL"));
       }
     }
     if (addresses.empty() || images.empty()) return;  // Already reported.

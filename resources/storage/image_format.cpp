@@ -149,7 +149,7 @@ std::optional<Qcow2Links> read_qcow2_links(std::string_view header) {
   Qcow2Links links{is_version_3 && (header_number(header, 72, 8) & external_data_file) != 0,
                    name_at != 0};
   const std::string_view name = header_field(header, name_at, size);
-  if (name_at == 0 || name.size() != size || name.find('\0') != name.npos) return links;
+  if (name_at == 0 || name.size() != size || name.contains('\0')) return links;
   links.backing_file = name;
   // QEMU reads no extension beyond the start of the name.
   const std::uint64_t extensions_at = is_version_3 ? header_number(header, 100, 4) : 72;
@@ -179,7 +179,7 @@ std::string format_problem(const ImageFormat& format, const std::string& path) {
 }
 
 std::string default_image_name(const std::string& source) {
-  const bool is_url = source.find("://") != std::string::npos;
+  const bool is_url = source.contains("://");
   std::string name = source.substr(0, is_url ? source.find_first_of("?#") : std::string::npos);
   name.erase(0, name.rfind('/') + 1);
   for (const std::string_view suffix :

@@ -13,8 +13,7 @@ bool denotes_image(const std::string& name, const std::string& image) {
 bool names_image(const Resource& resource, const std::string& image) {
   const auto is_it = [&](const std::string& name) { return denotes_image(name, image); };
   const auto is_in = [&](const VmSettings& vm) {
-    return std::ranges::any_of(vm.cdroms, is_it) ||
-           vm.domain_template.find("/" + image) != std::string::npos;
+    return std::ranges::any_of(vm.cdroms, is_it) || vm.domain_template.contains("/" + image);
   };
   for (const auto& [role, slots] : all_slots(resource)) {
     if (std::ranges::any_of(slots, is_it, &Slot::image) ||

@@ -106,7 +106,7 @@ void log_in_to_account(const Call& call, const LoginRequest& request) {
     return call.answer(usage("a user name has at most 256 bytes, and no spaces"));
   }
   if (given.password.empty() || given.password.size() > login_password_max ||
-      given.password.find('\0') != std::string::npos) {
+      given.password.contains('\0')) {
     return call.answer(usage("a password has 1 to 512 bytes, and no NUL"));
   }
   if (logins.pending_checks >= password_checks_max)

@@ -237,11 +237,11 @@ std::string read_repository(const RepositoryChange& change, const backup::Reposi
   repository.set_name(change.name());
   repository.set_url(url);
   if (!stored || !change.password_generated()) repository.set_password(change.password());
-  if (repository.password().empty() || repository.password().find('\0') != std::string::npos)
+  if (repository.password().empty() || repository.password().contains('\0'))
     return "the password must not be empty or contain a NUL";
   for (const auto& [key, value] : change.credentials()) {
     const bool is_known = is_rest_url(url) ? key == rest_user_key || key == rest_password_key
-                                           : key.starts_with("AWS_") && key.find('=') == key.npos;
+                                           : key.starts_with("AWS_") && !key.contains('=');
     if (!is_known)
       return key + " is not a setting of " + (is_rest_url(url) ? "a REST server" : "S3");
     (*repository.mutable_credentials())[key] = value;

@@ -172,7 +172,7 @@ class Describer {
          it.machine_version.empty() ? it.pinned_machine_version : it.machine_version);
     if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
     for (const auto& [name, value] : print_attributes(it, false)) {
-      fact("", name, value.find('\n') == value.npos ? value : brief(value));
+      fact("", name, !value.contains('\n') ? value : brief(value));
     }
     for (const auto& [name, value] : print_attributes(it, true)) fact("", name, "(secret)");
     breakers(is_own, it.name);

@@ -82,7 +82,7 @@ class NewVmDrafter {
     for (std::string line; std::getline(lines, line);) {
       const std::string key(trimmed(line, " \t\r"));
       // The other lines of a private key must not appear in a message either.
-      if (key.find("PRIVATE KEY") != key.npos)
+      if (key.contains("PRIVATE KEY"))
         return reject("ssh_keys", "this is a private key; use the public key (.pub) instead");
       if (!key.empty() && !key.starts_with('#')) keys.push_back({key});
     }

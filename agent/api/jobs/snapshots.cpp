@@ -270,8 +270,7 @@ void create_snapshot(const Call& call, Leader& leader, const SnapshotRequest& re
               " letters, digits, dots, hyphens and underscores"));
   }
   const std::string& description = request.description();
-  if (description.size() > snapshot_description_bytes_max ||
-      description.find('\n') != description.npos ||
+  if (description.size() > snapshot_description_bytes_max || description.contains('\n') ||
       strip_control_characters(description) != description) {
     return call.answer(usage("the description must be one line of at most " +
                              std::to_string(snapshot_description_bytes_max) + " bytes"));

@@ -202,7 +202,7 @@ std::variant<ParsedManifest, ApiResponse> parse_manifest_request(
   auto manifest = decode_manifest(parse.record());
   if (!declarations || declarations->resources.empty() || !manifest) {
     if (errors.empty()) errors.push_back(error);
-    const bool is_one_line = body.find('\n') == body.npos && !body.starts_with('{');
+    const bool is_one_line = !body.contains('\n') && !body.starts_with('{');
     return failure(
         400, "the manifest is invalid; nothing was changed",
         is_one_line ? "the text has no line break; with curl, use --data-binary @FILE" : "",

@@ -66,7 +66,7 @@ Verdict write_changed_manifest(const Resource& resource, const Type& type,
   written.mutable_places()->insert(places.begin(), places.end());
   append(*written.mutable_warnings(), changed.warnings);
   const auto stored = decode_manifest(value_or(catalog.entries, manifest_key(resource.name)));
-  if (changed.differs && stored && stored->text.find('#') != std::string::npos &&
+  if (changed.differs && stored && stored->text.contains('#') &&
       stored->digest == declaration_digest(resource, type)) {
     written.add_warnings("the stored manifest of " + resource.name.value +
                          " loses its comments; only a change of its text keeps them");

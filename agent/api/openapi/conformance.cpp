@@ -10,7 +10,7 @@ namespace cierzo::api {
 bool matches_openapi(const Route& route, const ApiResponse& response) {
   const std::string_view body =
       response.status == 200 ? route.handler.response.name() : "ErrorView";
-  return body.find('/') != body.npos || is_json_of(body, response.body);
+  return body.contains('/') || is_json_of(body, response.body);
 }
 
 Answer ResponseChecker::watch(const Call& call) {

@@ -18,7 +18,7 @@ namespace openapi {
 using manifests::Value;
 
 Value content(std::string_view body, MessageSchemas& schemas) {
-  if (body.find('/') != body.npos) return json_object({{body, json_object({})}});
+  if (body.contains('/')) return json_object({{body, json_object({})}});
   return json_object(
       {{"application/json", json_object({{"schema", add_message_schema(body, schemas)}})}});
 }

@@ -19,8 +19,8 @@ constexpr const char* staged_copy = "/copy";
 // True for names that are joined by single slashes, and lead only downwards.
 bool is_downward_path(const std::string& path) {
   const std::string enclosed = "/" + path + "/";
-  return path.find('\0') == path.npos && enclosed.find("//") == enclosed.npos &&
-         enclosed.find("/./") == enclosed.npos && enclosed.find("/../") == enclosed.npos;
+  return !path.contains('\0') && !enclosed.contains("//") && !enclosed.contains("/./") &&
+         !enclosed.contains("/../");
 }
 
 Refusal copy_exists(const std::string& path) {

@@ -168,8 +168,7 @@ BackupOptions with_resolved_name(const Context& context, BackupOptions options) 
 // Waits before a backup is repeated. Returns false if the job has ended for another reason than a
 // change of a replica, or if the time is over.
 bool await_repeat(Waiting& waiting, const api::JobRow& job) {
-  if (job.state() != api::JobState::failed ||
-      job.message().find(replica_change_cause) == std::string::npos)
+  if (job.state() != api::JobState::failed || !job.message().contains(replica_change_cause))
     return false;
   waiting.print_line(job.message() + "; waiting to try again");
   for (int polls = 0; polls < polls_before_repeat; ++polls) {

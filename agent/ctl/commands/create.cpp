@@ -54,7 +54,7 @@ std::string read_own_keys(const Context& context) {
     for (std::string line; std::getline(lines, line);) {
       const bool is_plain =
           line.starts_with("ssh-") || line.starts_with("ecdsa-") || line.starts_with("sk-");
-      if (is_plain && keys.find(line) == keys.npos) keys += line + "\n";
+      if (is_plain && !keys.contains(line)) keys += line + "\n";
     }
   }
   return keys;
@@ -65,7 +65,7 @@ api::NewVmRequest make_vm_request(const Context& context, const NewVmOptions& op
   const std::string& source = options.image.source;
   std::error_code ignored;
   request.set_will_import(
-      source.find('/') != source.npos ||
+      source.contains('/') ||
       (!find_cloud_image(source) && std::filesystem::is_regular_file(source, ignored)));
   if (!request.will_import() && !options.image.name.empty())
     throw Refusal{exit_usage, "--image-name is only for a file or a URL"};

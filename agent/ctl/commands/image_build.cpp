@@ -127,7 +127,7 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
     read.diagnostics.push_back(manifests::error_at(
         recipe.ip.is_null() ? manifests::Position{options.file} : recipe.ip.at, "ip",
         "the build VM needs one unused IPv4 address; set it here or with --ip"));
-  } else if (!recipe.base.empty() && recipe.base.find('/') == std::string::npos) {
+  } else if (!recipe.base.empty() && !recipe.base.contains('/')) {
     build.vm = declare_build_vm(context, recipe, read_file, read.diagnostics);
   }
   manifests::sort_and_truncate(read.diagnostics);

@@ -16,7 +16,7 @@
 namespace cierzo::ctl {
 namespace {
 
-bool is_url(const std::string& source) { return source.find("://") != std::string::npos; }
+bool is_url(const std::string& source) { return source.contains("://"); }
 
 // Returns the source without the password and the query of a URL, which may be secrets.
 std::string shown_source(std::string source) {

@@ -205,7 +205,7 @@ Original find_source(const api::LocalHostView& host, const std::string& source,
                   "pack it with its files, and import that: tar -cf NAME.ova *.ovf *.mf *.vmdk*"};
   }
   // The name of a domain cannot contain a slash.
-  if (source.find('/') != source.npos || manifests::to_lowercase(source).ends_with(".ova"))
+  if (source.contains('/') || manifests::to_lowercase(source).ends_with(".ova"))
     return open_appliance(source, importer);
   auto original = find_original(host, source);
   if (!original) {

@@ -27,8 +27,7 @@ api::VmListView collect_vm_list(const Context& context, const std::string& searc
     for (const api::InstanceRow& vm : resource.instances()) {
       const std::string words = fmt::format("{} {} {} {} {}", vm.name(), resource.name(), vm.host(),
                                             api::word(vm.state()), addresses_text(vm));
-      if (manifests::to_lowercase(words).find(manifests::to_lowercase(search)) == words.npos)
-        continue;
+      if (!manifests::to_lowercase(words).contains(manifests::to_lowercase(search))) continue;
       api::VmListRow& row = *view.add_vms();
       row.set_resource(resource.name());
       *row.mutable_instance() = vm;

@@ -63,7 +63,7 @@ std::optional<Original> find_original(const api::LocalHostView& host, const std:
   }
   if (uuid.empty()) return std::nullopt;
   const auto is_listed = [&](const char* scope, const char* filter) {
-    return ask_virsh(host, {"list", "--uuid", scope, filter}).find(uuid) != std::string::npos;
+    return ask_virsh(host, {"list", "--uuid", scope, filter}).contains(uuid);
   };
   const std::string xml = ask_virsh(host, {"dumpxml", "--inactive", uuid});
   Original original{read_original(xml), xml, !is_listed("--all", "--state-shutoff"),

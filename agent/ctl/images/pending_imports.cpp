@@ -55,7 +55,7 @@ std::string state_digest(const Original& original) {
 // A role may have its own template.
 bool template_names(const Resource& resource, const std::string& path) {
   const auto names = [&](const std::string& text) {
-    return text.find('"' + path + '"') != text.npos || text.find('\'' + path + '\'') != text.npos;
+    return text.contains('"' + path + '"') || text.contains('\'' + path + '\'');
   };
   return names(resource.domain_template) || resource.any_role([&](const RoleSpec& role) {
     return names(role.overrides.values.domain_template);

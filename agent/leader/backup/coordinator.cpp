@@ -91,7 +91,7 @@ std::string describe_success(const jobs::Job& job, const jobs::Status& result) {
 // ends with the number of outdated VMs, as in "3fa9c1d2-2".
 bool renew_lineage(const ClusterState& cluster, const jobs::Job& job, backup::History& history) {
   const std::string& lineage = history.lineage();
-  if (!lineage.empty() && lineage.find('-') == lineage.npos) return false;
+  if (!lineage.empty() && !lineage.contains('-')) return false;
   const int outdated = count_outdated_disks(cluster, *find_declared(cluster, job.resource()));
   const std::string suffix = "-" + std::to_string(outdated);
   if (lineage.ends_with(suffix)) return false;

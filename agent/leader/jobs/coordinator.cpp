@@ -214,7 +214,7 @@ const jobs::Status& JobCoordinator::start_or_poll_task(const std::string& id, Ho
 const jobs::Status* JobCoordinator::run_query_task(HostId host, jobs::Task task) {
   // Readers can ask for a list, and each one costs a process. Only the tasks of jobs have a dot.
   const auto running = std::ranges::count_if(tasks_, [](const auto& entry) {
-    return entry.first.find('.') == std::string::npos && !has_ended(entry.second.status.state());
+    return !entry.first.contains('.') && !has_ended(entry.second.status.state());
   });
   if (running >= running_queries_max && !tasks_.contains(task.id())) return nullptr;
   task.set_cluster(backups().cluster_id());

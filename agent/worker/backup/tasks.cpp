@@ -277,8 +277,7 @@ void OpenBackup::fetch_raw_disk(const std::string& instance, const backup::Manif
                                 const std::string& file) {
   const std::string what = describe_disk(instance, disk.volume());
   context_.control.begin_step("fetching " + what, disk.layer_bytes());
-  if (disk.volume().find('/') != std::string::npos ||
-      !fetch_disk(context_.repository, disk, file, context_.control))
+  if (disk.volume().contains('/') || !fetch_disk(context_.repository, disk, file, context_.control))
     refuse(FailureKind::damaged,
            "backup " + stored_.id + " is damaged: " + what + " is incomplete");
 }

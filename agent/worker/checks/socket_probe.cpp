@@ -299,7 +299,7 @@ CheckLoss SocketProbe::trace(const CheckRequest& request) {
   const auto attempt = std::make_shared<CheckAttempt>(
       io, traced, find_route_, [&](const CheckReply& reply) { result = reply.kind; });
   attempt->before_sending = [&](std::uint16_t token) {
-    const bool is_v6 = request.address.find(':') != std::string::npos;
+    const bool is_v6 = request.address.contains(':');
     for (const BridgePort& port : request.ports)
       taps.push_back(bridge::open_packet_socket(port.interface, trace_filter(is_v6, pings, token)));
   };

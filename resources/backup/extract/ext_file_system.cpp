@@ -81,7 +81,7 @@ class ExtFileSystem : public GuestFileSystem {
     debugfs.expect(command + "\"");
     const std::string status = debugfs.read_status({}), type = word_after(status, "Type:");
     if (debugfs.program.finish() != 0 || type.empty()) {
-      const bool is_missing = debugfs.error().find("not found by") != std::string::npos;
+      const bool is_missing = debugfs.error().contains("not found by");
       problem = is_missing ? "does not have it" : "cannot be read: " + debugfs.error();
     }
     using manifests::parse_number;

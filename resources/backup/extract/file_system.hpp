@@ -26,7 +26,7 @@ struct GuestPartition {
   std::uint64_t offset = 0;  // In bytes. A logical volume has none.
 
   [[nodiscard]] bool is_whole_disk() const { return name == "0"; }
-  [[nodiscard]] bool is_logical() const { return name.find('/') != name.npos; }
+  [[nodiscard]] bool is_logical() const { return name.contains('/'); }
   [[nodiscard]] std::string describe() const {
     return (is_whole_disk() ? "the whole disk"
                             : (is_logical() ? "logical volume " : "partition ") + name) +

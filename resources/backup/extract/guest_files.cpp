@@ -52,7 +52,7 @@ bool is_plain_ext(const GuestPartition& partition) {
 bool is_lvm_member(const GuestPartition& partition) { return partition.type == "LVM2_member"; }
 
 bool is_usable_name(const GuestEntry& directory, const std::string& name) {
-  return !name.empty() && name != "." && name != ".." && name.find('/') == name.npos &&
+  return !name.empty() && name != "." && name != ".." && !name.contains('/') &&
          directory.path.size() + name.size() < guest_path_bytes_max;
 }
 
@@ -156,7 +156,7 @@ GuestListing GuestDiskReader::list(const GuestFiles& directory, const std::strin
   std::uint64_t names = 0;
   const auto wants = [&](const GuestEntry& parent, const std::string& name) {
     if (++names > searched_names_max) refuse("the directory has too many files");
-    if (manifests::to_lowercase(name).find(wanted) == name.npos) return false;
+    if (!manifests::to_lowercase(name).contains(wanted)) return false;
     if (is_usable_name(parent, name) && listing.entries.size() < limit) return true;
     ++listing.omitted;
     return false;

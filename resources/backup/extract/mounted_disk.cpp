@@ -71,8 +71,7 @@ void MountedDisk::await_mount(const Child& program, const std::string& path) con
   const std::string entry =
       "/" + whole.parent_path().filename().string() + "/" + whole.filename().string() + " fuse";
   const std::string table = "/proc/" + std::to_string(restic_->pid()) + "/mounts";
-  for (Duration waited{}; file_text(table).find(entry) == std::string::npos;
-       waited += mount_poll_interval) {
+  for (Duration waited{}; !file_text(table).contains(entry); waited += mount_poll_interval) {
     if (!program.is_running() || waited > mount_limit)
       refuse(program.errors().empty() ? "the mount timed out" : brief(program.errors()));
     control_.pause(mount_poll_interval);

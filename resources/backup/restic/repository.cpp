@@ -89,7 +89,7 @@ const Symptom* find_symptom(const std::string& errors) {
        "is damaged",
        "use another backup, and examine the repository with: restic check --read-data"}};
   for (const Symptom& symptom : table) {
-    const auto is_there = [&](std::string_view text) { return errors.find(text) != errors.npos; };
+    const auto is_there = [&](std::string_view text) { return errors.contains(text); };
     if (std::ranges::any_of(symptom.texts, is_there)) return &symptom;
   }
   return nullptr;
@@ -484,7 +484,7 @@ Restic::Stored Restic::store_files(const Words& paths, const Words& tags) {
   if (first.ok()) return stored;
   // restic also says this of an unchanged file whose data the repository has lost. With --force, it
   // ignores the earlier snapshot. (pitfall K5: lost repository data)
-  if (first.text.find("source file could not be read") == std::string::npos) throw Refused{first};
+  if (!first.text.contains("source file could not be read")) throw Refused{first};
   rest.insert(rest.begin(), "--force");
   store();
   return stored;

@@ -48,7 +48,7 @@ int next_scsi_index(xml_node devices) {
 void prevent_ejection(xml_node domain, std::initializer_list<xml_node> controllers) {
   const xml_node devices = domain.child("devices"), type = domain.child("os").child("type");
   const std::string machine = value_of(type, "machine"), arch = value_of(type, "arch");
-  if (machine.find("q35") == machine.npos) {
+  if (!machine.contains("q35")) {
     if (!arch.empty() && arch != "x86_64" && arch != "i686") return;
     xml_node root = devices.find_child_by_attribute("controller", "model", "pci-root");
     if (!root)

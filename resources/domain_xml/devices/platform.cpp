@@ -51,7 +51,7 @@ std::string versioned_machine_type(const std::string& machine, const Instance& i
                                    ? instance.pinned_machine_version
                                    : instance.machine_version;
   if (version.empty() || (!is_alias && !machine.starts_with("pc-"))) return {};
-  return (machine.find("q35") != machine.npos ? "pc-q35-" : "pc-i440fx-") + version;
+  return (machine.contains("q35") ? "pc-q35-" : "pc-i440fx-") + version;
 }
 
 void set_machine_type(xml_node domain, const Instance& instance, const MachineTypes& types) {
@@ -99,8 +99,7 @@ bool is_cpu_refusal(const std::string& error) {
   // QEMU's warning of a dropped feature, which any error can quote, has none of these.
   constexpr const char* signs[] = {"CPU model", "CPU feature", "CPU data", "CPU address",
                                    "guest CPU", "x86_64-cpu",  "set MSR",  "phys-bits"};
-  return std::ranges::any_of(signs,
-                             [&](const char* sign) { return error.find(sign) != error.npos; });
+  return std::ranges::any_of(signs, [&](const char* sign) { return error.contains(sign); });
 }
 
 std::string plain_model_xml(const std::string& model) {

@@ -133,7 +133,7 @@ std::string first_ovf_model(std::string subtype, const std::map<std::string, std
   std::ranges::replace(subtype, ',', ' ');
   std::istringstream words(subtype);
   for (std::string word; words >> word;) {
-    if (word.find("virtio") != word.npos) word = "virtio";
+    if (word.contains("virtio")) word = "virtio";
     if (models.contains(word)) return models.at(word);
   }
   return {};
@@ -222,7 +222,7 @@ class OvfReader {
       const std::string only = ovf_attribute(item, "configuration");
       const std::string bound = ovf_attribute(item, "bound");
       if (type_of(item) != 0 && bound != "min" && bound != "max" &&
-          (only.empty() || (" " + only + " ").find(chosen) != only.npos)) {
+          (only.empty() || (" " + only + " ").contains(chosen))) {
         items_.push_back(item);
       }
     }
@@ -299,7 +299,7 @@ class OvfReader {
   ApplianceDisk read_disk_source(xml_node item) {
     const std::string resource = ovf_text(item, "HostResource");
     const std::string id = resource.substr(resource.rfind('/') + 1);
-    const bool is_file = resource.find("/file/") != resource.npos;
+    const bool is_file = resource.contains("/file/");
     const xml_node disk = find_ovf(ovf_child(envelope_, "DiskSection"), "Disk", "diskId", id);
     attached_.insert(id);
     if (!disk && !is_file) reject_ovf(item, "its HostResource is not in the DiskSection");
@@ -316,9 +316,9 @@ class OvfReader {
     if (!file) reject_ovf(is_file ? item : disk, "its file is not among the References");
     std::string name = ovf_attribute(file, "href");
     if (name.starts_with("./")) name.erase(0, 2);
-    if (name.empty() || name.starts_with('.') || name.starts_with('/') ||
-        name.find("/.") != name.npos || name.find_first_of("\\:") != name.npos ||
-        name != strip_control_characters(name) || std::ranges::any_of(name, manifests::is_control))
+    if (name.empty() || name.starts_with('.') || name.starts_with('/') || name.contains("/.") ||
+        name.find_first_of("\\:") != name.npos || name != strip_control_characters(name) ||
+        std::ranges::any_of(name, manifests::is_control))
       reject_ovf(file,
                  "href must be the name of a file in the archive, and no URL or path outside it");
     if (!files_.insert(name).second) reject_ovf(item, "two disks have the same file");
@@ -366,7 +366,7 @@ class OvfReader {
                 {{"type", "drive"},
                  {"controller", std::to_string(scsi_controllers_.size() - 1)},
                  {model == "virtio-scsi" ? "unit" : "target", std::to_string(scsi_units_++)}});
-    } else if (subtype.find("ahci") == subtype.npos) {
+    } else if (!subtype.contains("ahci")) {
       warn("its disk controller " + plain_ovf_name(subtype) +
            " is replaced by SATA. If the guest has no driver for that, change the template");
     }

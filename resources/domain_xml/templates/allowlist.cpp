@@ -102,7 +102,7 @@ bool has_word(std::string_view words, std::string_view word, char separator) {
   const std::string around(1, separator);
   return (around + std::string(words) + around).find(around + std::string(word) + around) !=
              std::string::npos &&
-         word.find(separator) == word.npos;
+         !word.contains(separator);
 }
 
 bool is_listed_attribute(std::string_view listed, pugi::xml_attribute attribute) {
@@ -115,7 +115,7 @@ bool is_listed_attribute(std::string_view listed, pugi::xml_attribute attribute)
 }
 
 bool is_firmware(std::string_view path) {
-  return path.find("..") == path.npos && path.find(unknown_value) == path.npos &&
+  return !path.contains("..") && !path.contains(unknown_value) &&
          (path.starts_with("/usr/share/OVMF/") || path.starts_with("/usr/share/ovmf/") ||
           path.starts_with("/usr/share/AAVMF/") || path.starts_with("/usr/share/edk2/"));
 }

@@ -80,7 +80,7 @@ void CutOffGateways::mark(std::vector<HostView>& hosts, const std::vector<Networ
     const auto fault = find_fault(hosts, network, now);
     const auto host = fault ? std::ranges::find(hosts, fault->host, &HostView::id) : hosts.end();
     if (host == hosts.end()) continue;
-    const char* length = network.gateway.find(':') == std::string::npos ? "/32" : "/128";
+    const char* length = !network.gateway.contains(':') ? "/32" : "/128";
     host->network_states.push_back({.cidr = network.gateway + length,
                                     .fault = cut_off_gateway_fault,
                                     .has_failed_long = fault->is_outage});

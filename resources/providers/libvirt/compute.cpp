@@ -473,9 +473,8 @@ Outcome LibvirtCompute::create_to_boot(const StartVm& start,
     } catch (Refused& refused) {
       // libvirt has no error code for a file that it cannot access, but it names the file.
       std::string& text = refused.outcome.text;
-      const bool is_locked = text.find("Is another process using") != std::string::npos;
-      if (!is_locked && text.find(image.path) != std::string::npos)
-        text += private_directory_advice(image);
+      const bool is_locked = text.contains("Is another process using");
+      if (!is_locked && text.contains(image.path)) text += private_directory_advice(image);
       throw;
     }
     const auto made = hypervisor_.must_find(name, start.incarnation, connection);

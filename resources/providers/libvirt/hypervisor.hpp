@@ -18,8 +18,8 @@ namespace cierzo::libvirt {
 
 // True when the name can be the name of a file in one of our directories.
 [[nodiscard]] inline bool is_file_name(const std::string& name) {
-  return !name.empty() && name.front() != '.' && name.find('/') == std::string::npos &&
-         name.find('\0') == std::string::npos && name.size() <= 200;
+  return !name.empty() && name.front() != '.' && !name.contains('/') && !name.contains('\0') &&
+         name.size() <= 200;
 }
 
 struct Hypervisor {

@@ -58,8 +58,7 @@ std::string read_qemu_command_line(pid_t pid) {
 bool has_passed_through_device(const std::vector<std::string>& words) {
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& device = words[i + 1];
-    const bool vfio =
-        device.starts_with("vfio-") || device.find("\"driver\":\"vfio-") != std::string::npos;
+    const bool vfio = device.starts_with("vfio-") || device.contains("\"driver\":\"vfio-");
     if (words[i] == "-device" && vfio) return true;
   }
   return false;
@@ -74,8 +73,8 @@ bool is_process_of(const std::vector<std::string>& words, const ProcessName& nam
   };
   // The ID appears only in the path of the domain's directory: .../domain-ID-NAME/master-key.aes
   const auto is_of_other_start = [&](const std::string& word) {
-    return word.find("/master-key.aes") != word.npos && word.find("/domain-") != word.npos &&
-           word.find("/domain-" + std::to_string(name.id) + "-") == word.npos;
+    return word.contains("/master-key.aes") && word.contains("/domain-") &&
+           !word.contains("/domain-" + std::to_string(name.id) + "-");
   };
   if (std::ranges::any_of(words, is_of_other_start)) return false;
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);

@@ -114,8 +114,7 @@ std::string check_account(const Cloud& cloud) {
     return "cacert has more than 32 KiB; name a file with only the cloud's CA, or none if the "
            "hosts trust that CA";
   }
-  if (!ca.empty() &&
-      (ca.find("-----BEGIN CERTIFICATE") == ca.npos || ca.find("PRIVATE KEY") != ca.npos))
+  if (!ca.empty() && (!ca.contains("-----BEGIN CERTIFICATE") || ca.contains("PRIVATE KEY")))
     return "cacert must have certificates in PEM format, and no private key";
   const bool has_user = has("username") || has("user_id");
   if (has("application_credential_secret")) {

@@ -62,7 +62,7 @@ std::string run_or_refuse(const std::vector<std::string>& words, const std::stri
 void check_peer(const GatewayPeer& peer) {
   if (!parse_ipv4(peer.address) || !parse_ipv4(peer.endpoint) || !parse_mac(peer.mac) ||
       !decode_base64(peer.tunnel_key) || !decode_base64(peer.preshared_key) ||
-      peer.instance.value.find('/') != std::string::npos) {
+      peer.instance.value.contains('/')) {
     refuse("the settings for " + peer.instance.value + " are invalid");
   }
 }

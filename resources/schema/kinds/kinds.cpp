@@ -32,7 +32,7 @@ std::int64_t derive_uid(const std::string& name) {
 // A key consists of fields with 32-bit lengths: its type, and at least one more. A certificate has
 // other fields too. (RFC 4253, section 6.6)
 bool is_complete_key(std::string_view line) {
-  if (line.find("-cert-v01@") != line.npos) return true;
+  if (line.contains("-cert-v01@")) return true;
   line.remove_prefix(line.find(" AAAA") + 1);
   const std::string bytes = decode_base64(line.substr(0, line.find_first_of(" \t"))).value_or("");
   std::size_t offset = 0, fields = 0;
@@ -93,7 +93,7 @@ std::string read_users(manifests::Hash users, const FileReader& read_file,
 }
 
 bool is_export(const std::string& text) {
-  return text.find(":/") != text.npos && manifests::is_alnum_or(text, "/:._-[]") &&
+  return text.contains(":/") && manifests::is_alnum_or(text, "/:._-[]") &&
          text.find_first_of("-:/") != 0;
 }
 
@@ -101,8 +101,7 @@ bool is_export(const std::string& text) {
 bool has_share_volume(const Resource& resource, const std::string& name,
                       const AttributeType& attribute) {
   const std::string text = value_or(resource.attributes, name);
-  return resource.roles.contains(attribute.served_by) && !text.empty() &&
-         text.find(':') == text.npos;
+  return resource.roles.contains(attribute.served_by) && !text.empty() && !text.contains(':');
 }
 
 }  // namespace
@@ -121,14 +120,13 @@ std::string read_compound(const manifests::Value& value, const AttributeType& at
     text = users ? std::optional(read_users(*users, read_file, report)) : std::nullopt;
   } else if (attribute.kind == AttributeKind::share) {
     std::uint64_t bytes = 0;
-    const bool is_size =
-        text && manifests::is_digit(text->front()) && text->find(':') == text->npos;
+    const bool is_size = text && manifests::is_digit(text->front()) && !text->contains(':');
     if (const ValueError error = is_size ? parse_disk_size(*text, bytes) : std::nullopt) {
       report.error(value.at, *error);
     } else if (text && !is_size && !is_export(*text)) {
       text.reset();
     }
-  } else if (text && text->find('\n') == text->npos) {  // Otherwise the value is the content.
+  } else if (text && !text->contains('\n')) {  // Otherwise the value is the content.
     text = text->starts_with('/')
                ? std::optional(report.read_text(*text, value.at, read_file).value_or(""))
                : std::nullopt;

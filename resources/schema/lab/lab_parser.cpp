@@ -156,7 +156,7 @@ class LabReader {
             "'" + read.seat.user + "' gets a seat; if this line is a header, start it with #");
       }
       add_seat(read, source.at(begin + read.offset));
-      if (line.find("PRIVATE KEY") != line.npos) return;  // Errors would quote the next lines.
+      if (line.contains("PRIVATE KEY")) return;  // Errors would quote the next lines.
     }
   }
 

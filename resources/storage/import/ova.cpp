@@ -110,7 +110,7 @@ std::string OvaArchive::find_by_suffix(const std::string& suffix) const {
   std::string found;
   for (const auto& [file, member] : members_) {
     // macOS adds a hidden file for each member.
-    if (file.starts_with('.') || file.find('/') != file.npos) continue;
+    if (file.starts_with('.') || file.contains('/')) continue;
     if (!manifests::to_lowercase(file).ends_with(suffix)) continue;
     if (!found.empty()) refuse("it has several " + suffix + " files; export one VM at a time");
     found = file;

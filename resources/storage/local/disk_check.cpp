@@ -162,7 +162,7 @@ bool has_bad_tables(const std::string& path, std::chrono::steady_clock::time_poi
 
 // `qemu-img check` has one exit status for a header that it cannot read and for these errors.
 bool blames_the_host(const std::string& output) {
-  const auto is_in_output = [&](const char* text) { return output.find(text) != output.npos; };
+  const auto is_in_output = [&](const char* text) { return output.contains(text); };
   return std::ranges::any_of(std::array{"\" lock", "Cannot allocate memory", "Too many open files"},
                              is_in_output);
 }
@@ -264,7 +264,7 @@ DiskSample sample_disk(const std::string& path) {
       if (++sample.clusters <= sampled_clusters)
         hash.add(file.read(entries[j] & offset_mask, cluster_bytes));
     }
-    if (present.find('1') != present.npos) hash.add(std::to_string(i) + ":" + present);
+    if (present.contains('1')) hash.add(std::to_string(i) + ":" + present);
   }
   sample.digest = hash.end().substr(0, 32);
   return sample;
@@ -335,7 +335,7 @@ void restamp_disk(const Disks& disks, const InstanceName& name) {
   const Incarnation start = parse_stamp(stamped);
   if (start == Incarnation{}) return;
   for (const auto& [volume, path] : disks.files(name)) {
-    if (stamped.find(inode_line(path)) != stamped.npos && read_mark(path).empty())
+    if (stamped.contains(inode_line(path)) && read_mark(path).empty())
       write_mark(path, stamp_block(start, false));
   }
 }
@@ -343,13 +343,13 @@ void restamp_disk(const Disks& disks, const InstanceName& name) {
 void seal_disk(const Disks& disks, const InstanceName& name) {
   std::string stamped = file_text(disks.stamp_path(name));
   const Incarnation start = parse_stamp(stamped);
-  if (start == Incarnation{} || stamped.find(seal) != stamped.npos) return;
+  if (start == Incarnation{} || stamped.contains(seal)) return;
   restamp_disk(disks, name);
   std::string left(seal);
   for (const auto& [volume, path] : disks.files(name)) {
     const Qcow2File file(path, O_RDWR);
     if (file.read_stamp() != stamp_block(start, false)) continue;
-    if (stamped.find(inode_line(path)) == stamped.npos) continue;
+    if (!stamped.contains(inode_line(path))) continue;
     file.sync();  // The seal must not reach the disk before the VM's last writes.
     file.write_durably(file.stamp_offset(), stamp_block(start, true));
     left += identity_line(path);
@@ -360,9 +360,9 @@ void seal_disk(const Disks& disks, const InstanceName& name) {
 bool has_changed_since_stop(const Disks& disks, const InstanceName& name) {
   const std::string stamped = file_text(disks.stamp_path(name));
   const auto is_changed = [&](const auto& file) {
-    return stamped.find(identity_line(file.second)) == stamped.npos;
+    return !stamped.contains(identity_line(file.second));
   };
-  return stamped.find(seal) != stamped.npos && std::ranges::any_of(disks.files(name), is_changed);
+  return stamped.contains(seal) && std::ranges::any_of(disks.files(name), is_changed);
 }
 
 bool was_changed_at_rest(const Disks& disks, const InstanceName& name) {

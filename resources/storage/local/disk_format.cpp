@@ -128,7 +128,7 @@ std::vector<BackingFile> backing_chain(const std::string& path, const std::strin
                          const std::filesystem::path& below) {
     const std::filesystem::path directory = std::filesystem::path(above).parent_path();
     // QEMU takes a name with a colon for a protocol, such as json: or nbd:.
-    const bool is_image = name.find(':') == name.npos && is_image_name(below.filename()) &&
+    const bool is_image = !name.contains(':') && is_image_name(below.filename()) &&
                           is_plain_path(name, directory, images_directory) &&
                           (is_directly_in(below, images_directory) ||
                            (above.ends_with(".qcow2") && is_directly_in(below, directory)));

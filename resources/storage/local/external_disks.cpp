@@ -52,7 +52,7 @@ bool is_on_nfs4(const std::string& path) {
   std::ifstream mounts("/proc/self/mountinfo");
   // "36 25 0:41 / /mnt rw shared:1 - nfs4 server:/ rw,vers=4.2". Spaces in paths are escaped.
   for (std::string line; std::getline(mounts, line);) {
-    if (line.find(device) != line.npos) return line.find(" - nfs4 ") != line.npos;
+    if (line.contains(device)) return line.contains(" - nfs4 ");
   }
   return false;
 }

@@ -133,7 +133,7 @@ std::string identify_block_device(const std::string& number, const IdentityConfi
 
 std::string identify_storage(const std::string& source, const IdentityConfig& config) {
   if (source.starts_with('/')) return identify_path(source, config);
-  if (source.find('/') == std::string::npos) {
+  if (!source.contains('/')) {
     return identify_path(fs::path(config.images_directory) / source, config);
   }
   return (is_declared(source, config.shared) ? declared_identity : local_identity) + source;

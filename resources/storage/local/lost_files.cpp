@@ -55,7 +55,7 @@ bool is_disk_of_qemu_process(const std::string& path) {
   return std::ranges::any_of(try_list_directory("/proc"), [&](const fs::path& process) {
     std::string arguments;
     std::getline(std::ifstream(process / "cmdline"), arguments);
-    return arguments.find("\"filename\":\"" + path + "\"") != arguments.npos;
+    return arguments.contains("\"filename\":\"" + path + "\"");
   });
 }
 

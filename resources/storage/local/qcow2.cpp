@@ -186,8 +186,8 @@ std::string fingerprint_image(const std::string& path) {
 
 bool is_image_name(const std::string& name) {
   const auto extension = fs::path(name).extension();
-  return !name.empty() && name.front() != '.' && name.size() <= 200 &&
-         name.find('/') == std::string::npos && name.find('\0') == std::string::npos &&
+  return !name.empty() && name.front() != '.' && name.size() <= 200 && !name.contains('/') &&
+         !name.contains('\0') &&
          (extension == ".qcow2" || extension == ".raw" || extension == ".img" ||
           extension == ".iso");
 }
@@ -309,7 +309,7 @@ Image Disks::find_shared(const Instance& instance) const {
 std::string Disks::image_path(const std::string& name) const {
   if (name.starts_with('/')) return name;
   if (name == blank_image) return state_directory_ + "/blank.img";
-  if (name.empty() || name.find('/') != std::string::npos)
+  if (name.empty() || name.contains('/'))
     refuse("image '" + name + "' must be a file name or an absolute path");
   return images_directory_ + "/" + name;
 }

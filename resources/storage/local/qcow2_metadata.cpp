@@ -154,7 +154,7 @@ void remove_invalid_backup_bitmaps(const std::string& path) {
     }
   });
   // Only QEMU's text tells. An error costs a full backup and a comparison with the replicas.
-  if (removed.text.find("itmap") != std::string::npos) make_qemu_ignore_bitmaps(path);
+  if (removed.text.contains("itmap")) make_qemu_ignore_bitmaps(path);
 }
 
 bool make_qemu_ignore_bitmaps(const std::string& path) {

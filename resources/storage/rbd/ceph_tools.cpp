@@ -81,7 +81,7 @@ class CephTools final : public Pool {
     }
     // With the driver, this fails for lack of a pool.
     const auto probe = run({"qemu-img", "info", "--image-opts", "driver=rbd"});
-    if (probe.output.find("'pool'") == std::string::npos)
+    if (!probe.output.contains("'pool'"))
       refuse("QEMU has no RBD driver; install the packages qemu-utils and qemu-block-extra");
     has_programs_ = true;
   }

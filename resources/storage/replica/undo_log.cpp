@@ -30,7 +30,7 @@ VolumePaths undo_files(const ReplicaDirectory& replica) {
 
 void end_undo_job(const std::string& directory, const std::string& node) {
   const auto is_listed = [&](const char* query) {
-    return call_nbd_server(directory, query, "{}").find(node) != std::string::npos;
+    return call_nbd_server(directory, query, "{}").contains(node);
   };
   const auto until = std::chrono::steady_clock::now() + undo_cancel_limit;
   if (is_listed("query-jobs")) call_nbd_server(directory, "job-cancel", R"({"id":)" + node + "}");

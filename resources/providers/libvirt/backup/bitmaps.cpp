@@ -33,8 +33,7 @@ Json find_written_node(const Json& nodes, const BackupTarget& target) {
 // Returns the node that has the disk as it was when the job began.
 std::string find_scratch_node(const Json& nodes, const BackupTarget& target) {
   for (const Json& node : nodes) {
-    if (node.at("drv") == "qcow2" &&
-        node.value("file", "").find(scratch_file_suffix(target)) != std::string::npos)
+    if (node.at("drv") == "qcow2" && node.value("file", "").contains(scratch_file_suffix(target)))
       return node.at("node-name").get<std::string>();
   }
   refuse("the backup job of the disk " + target.device + " has ended");

@@ -34,7 +34,7 @@ Text ask_despite_pause(const DomainFound& domain, const std::string& request, in
     if (answer || std::chrono::steady_clock::now() > until) return answer;
     const Error error = last_error();
     // The agent's refusal has no error code of its own.
-    const bool is_frozen = error.text.find("has been disabled") != std::string::npos;
+    const bool is_frozen = error.text.contains("has been disabled");
     if (error.code != VIR_ERR_OPERATION_INVALID && !is_frozen) return answer;
   }
 }

@@ -36,7 +36,7 @@ class OwnDiskErrors {
 
   // `details` is the event's JSON.
   void take_event(const std::string& domain, std::string_view details, Clock::time_point now) {
-    const auto has = [&](std::string_view text) { return details.find(text) != details.npos; };
+    const auto has = [&](std::string_view text) { return details.contains(text); };
     const std::lock_guard lock(mutex_);
     if (has(peer_node_prefix)) {
       failed_peer_[domain] = details;
@@ -59,7 +59,7 @@ class OwnDiskErrors {
     const std::lock_guard lock(mutex_);
     const auto found = failed_peer_.find(domain);
     return found != failed_peer_.end() &&
-           found->second.find(link_node_prefix(peer_node_prefix, generation)) != std::string::npos;
+           found->second.contains(link_node_prefix(peer_node_prefix, generation));
   }
   void forget(const std::string& domain) {
     const std::lock_guard lock(mutex_);
@@ -77,7 +77,7 @@ class OwnDiskErrors {
   void note_error(const std::string& domain, std::string_view event, std::string_view details) {
     const std::lock_guard lock(mutex_);
     with_errors_.any.insert(domain);
-    if (event == "BLOCK_IO_ERROR" && details.find(no_space_text) == details.npos)
+    if (event == "BLOCK_IO_ERROR" && !details.contains(no_space_text))
       with_errors_.io.insert(domain);
   }
   // Returns the domains that note_error() has named since the last call.

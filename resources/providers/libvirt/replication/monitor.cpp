@@ -51,7 +51,7 @@ std::string node_below_backup(const Json& nodes, const Json& inserted) {
 
 // QEMU names a file with options of its own "json:{...}".
 bool names_file(const std::string& name, const std::string& path) {
-  return name == path || name.find(Json(path).dump()) != std::string::npos;
+  return name == path || name.contains(Json(path).dump());
 }
 
 Json ask_monitor(virDomainPtr domain, const std::string& command, Json arguments) {

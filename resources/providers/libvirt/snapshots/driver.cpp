@@ -39,7 +39,7 @@ std::vector<std::string> find_rbd_nodes(virDomainPtr domain, const VolumePaths& 
   for (const auto& image : images) {
     const auto found = std::find_if(devices.begin(), devices.end(), [&](const Json& device) {
       const std::string file = device.value("inserted", Json::object()).value("file", "");
-      return file.find(image.second) != std::string::npos;
+      return file.contains(image.second);
     });
     if (found == devices.end()) refuse("the VM does not use the RBD image " + image.second);
     nodes.push_back(found->at("inserted").at("node-name").get<std::string>());

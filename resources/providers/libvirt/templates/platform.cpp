@@ -32,7 +32,7 @@ NameList find_missing_qemu_parts(const std::string& emulator) {
     std::ranges::replace_if(
         listed, [](char c) { return c == '"' || c == '\n'; }, ' ');
     for (const QemuPart& part : optional_qemu_parts) {
-      if (part.kind == kind && listed.find(fmt::format(" {} ", part.name)) == listed.npos)
+      if (part.kind == kind && !listed.contains(fmt::format(" {} ", part.name)))
         missing.insert(part.name);
     }
   }

@@ -87,7 +87,7 @@ RequirementAnswer check_machine_type(const Connection& connection, const Require
 bool may_describe_secure_boot(const std::filesystem::path& descriptor) {
   std::ifstream file(descriptor);
   for (std::string line; std::getline(file, line);) {
-    if (line.find("\"secure-boot\"") != line.npos) return true;
+    if (line.contains("\"secure-boot\"")) return true;
   }
   return !file.eof();
 }
@@ -126,8 +126,7 @@ RequirementAnswer check_firmware(const Connection& connection, const std::string
 
 // libvirt starts no VM with a CPU feature that it does not know, even if that is disabled.
 bool is_unknown_feature(int comparison) {
-  return comparison == VIR_CPU_COMPARE_ERROR &&
-         last_error().text.find("nknown CPU feature") != std::string::npos;
+  return comparison == VIR_CPU_COMPARE_ERROR && last_error().text.contains("nknown CPU feature");
 }
 
 // An unusable model may still start: the template can disable the missing features, and with KVM
@@ -144,8 +143,7 @@ RequirementAnswer check_cpu_model(const Connection& connection, const Requiremen
   if (model.empty() || !lacks_cpu_model(xml.get(), model)) return {};
   const auto is_refused = [](int result) {
     return result == VIR_CPU_COMPARE_INCOMPATIBLE ||
-           (result == VIR_CPU_COMPARE_ERROR &&
-            last_error().text.find("Unknown CPU model") != std::string::npos);
+           (result == VIR_CPU_COMPARE_ERROR && last_error().text.contains("Unknown CPU model"));
   };
   const bool is_missing = is_refused(comparison) &&
                           (virtualization != "kvm" ||
@@ -200,7 +198,7 @@ filter add dev lo parent ffff: protocol all u32 match u32 0 0 police rate 1mbit 
   const std::string output =
       run_program({"unshare", "--net", "tc", "-batch", "-"}, std::chrono::seconds(2), commands)
           .output;
-  const auto says = [&](const char* text) { return output.find(text) != output.npos; };
+  const auto says = [&](const char* text) { return output.contains(text); };
   return unmet_if(says("kind is unknown") || says("classifier not found") || says("load TC action"),
                   "lacks one of the kernel modules sch_htb, sch_sfq, sch_ingress, cls_fw, cls_u32 "
                   "and act_police");
@@ -231,8 +229,8 @@ RequirementAnswer RequirementChecker::ask_libvirt(const Requirement& need) {
     const Text xml(virConnectGetDomainCapabilities(connection.get(), nullptr, nullptr, nullptr,
                                                    virtualization_.c_str(), 0));
     const std::string_view text = xml ? xml.get() : "";
-    const bool is_missing = text.find("<graphics supported='yes'") != text.npos &&
-                            text.find("<value>" + value + "</value>") == text.npos;
+    const bool is_missing = text.contains("<graphics supported='yes'") &&
+                            !text.contains("<value>" + value + "</value>");
     return unmet_if(is_missing, "lacks the QEMU module " + value);
   }
   if (kind == Need::network) {
