@@ -258,8 +258,7 @@ void add_voter_warnings(MemberChange& result) {
   const auto voters =
       static_cast<std::size_t>(std::ranges::count(result.members, true, &election::Member::voter));
   if (voters == 2) {
-    result.warnings.emplace_back(
-        "if either of the 2 voters fails, the VMs pause and nothing fails over; add a third voter");
+    result.warnings.push_back(std::string(two_voters_warning) + "; add a third voter");
   } else if (voters % 2 == 0) {
     result.warnings.push_back(std::to_string(voters) + " voters tolerate no more failures than " +
                               std::to_string(voters - 1) + "; use an odd number of voters");

@@ -18,6 +18,10 @@ class RecoverRequest;
 
 inline constexpr std::size_t voters_max = 7;
 
+// The warning about a cluster with two voters, whose quorum needs both.
+inline constexpr const char* two_voters_warning =
+    "if either of the 2 voters fails, the VMs pause and nothing fails over";
+
 // The state of a host that decides whether it can be removed, replaced or made a witness.
 struct HostUsage {
   // The host is online and its hypervisor responds, so its report is current.

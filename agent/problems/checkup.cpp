@@ -6,6 +6,7 @@
 #include <map>
 #include <tuple>
 
+#include "agent/cluster/membership.hpp"
 #include "agent/cluster/zones.hpp"
 #include "agent/problems/problems.hpp"
 #include "agent/proto/json.hpp"
@@ -86,6 +87,15 @@ std::vector<const CheckedHost*> hosts_for_vms(const Checkup& checkup) {
     if (!host.row.witness()) found.push_back(&host);
   }
   return found;
+}
+
+// Larger clusters are not checked, because they have two voters for a moment when the third host
+// joins, and `host join` runs these checks.
+void check_voters(const Checkup& checkup, const Findings& found) {
+  const auto is_voter = [](const CheckedHost& host) { return host.row.voter(); };
+  if (checkup.hosts.size() != 2 || !std::ranges::all_of(checkup.hosts, is_voter)) return;
+  found.add(Severity::warning, {}, two_voters_warning,
+            "add a third host or a witness; begin with: agentctl host invite");
 }
 
 void check_zones(const Checkup& checkup, const Findings& found) {
@@ -485,6 +495,7 @@ constexpr struct {
   const char* failure_hint = "see: journalctl -u agentd";  // For a probe that has failed.
 } checkup_table[] = {
     {"hosts", check_hosts},
+    {"voters", check_voters},
     {"zones", check_zones},
     {"kvm", check_kvm},
     {"cpus", check_cpus},

@@ -89,6 +89,18 @@ TEST_F(CheckupTest, AHealthyClusterWithADrainedHostHasNoFinding) {
   EXPECT_EQ(findings(), "");
 }
 
+TEST_F(CheckupTest, TwoVotersAreReportedUnlessAThirdHostWaitsForItsVote) {
+  node(1).row.set_voter(true);
+  node(2).row.set_voter(true);
+  EXPECT_EQ(findings(), "");
+  checkup_.hosts.pop_back();
+  EXPECT_EQ(findings(),
+            "warning voters : if either of the 2 voters fails, the VMs pause and nothing fails "
+            "over");
+  node(2).row.set_voter(false);
+  EXPECT_EQ(findings(), "");
+}
+
 TEST_F(CheckupTest, TheQuorumMustNotDependOnOneZone) {
   for (problems::CheckedHost& host : checkup_.hosts) host.row.set_voter(true);
   node(1).row.set_zone("west");

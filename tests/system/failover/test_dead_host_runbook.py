@@ -43,6 +43,8 @@ def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
         assert wiki.read() == "saved"
         follow("dead-host", "The host is gone for good")
         assert dead.name not in host_states()
+        # The other findings depend on the test computer, and may make the command fail.
+        assert "if either of the 2 voters fails" in run_as_root(cluster, survivor, "agentctl doctor || true")
 
 
 def test_a_verification_is_repeated_after_the_loss_of_its_host_and_a_protected_resource_is_copied():
