@@ -10,6 +10,11 @@ endif()
 # GNU ld takes up to 25 s for a program that contains the agent.
 find_program(MOLD mold)
 if(MOLD)
+  # Debian 13's mold cannot read the linker script with which GCC 16 adds libatomic.
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold MOLD_WORKS)
+endif()
+if(MOLD AND MOLD_WORKS)
   add_link_options(-fuse-ld=mold)
 endif()
 
