@@ -410,6 +410,10 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
   jobs::Job job = input.job;
   if (input.has_job) return restore_verdict(answer, job.SerializeAsString());
   const bool is_new = target.resource->ensure == Ensure::stopped && !has_run(input.cluster, target);
+  if (request.name() == request.resource() && !is_new) {
+    return refused("resource " + name + " already exists", {},
+                   "choose another name for the copy, or leave out --as to replace its disks");
+  }
   if (is_copy && !is_new) {
     return refused("resource " + name + " already exists", {},
                    "choose another name, or delete it first: agentctl delete " + name);

@@ -46,6 +46,13 @@ def test_the_policy_backs_up_the_running_vm(cluster, store):
     assert (store.pid(), store.disk()["state"], store.read()) == (pid, "in_sync", "lost")
 
 
+def test_a_copy_under_the_name_of_the_original_is_refused(cluster, store):
+    pid = store.pid()
+    refusal = backups.failure(cluster, "restore", "db", "--as", "db", "--yes")
+    assert "db already exists" in refusal and "leave out --as" in refusal
+    assert (store.pid(), store.read()) == (pid, "lost")
+
+
 def test_a_restore_brings_the_data_back_and_retains_the_replaced_disk(cluster, store):
     backup(cluster, "restore", "db", "--yes")
     assert store.read() == "saved"
