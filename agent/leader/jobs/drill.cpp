@@ -71,6 +71,8 @@ class DrillJobs final : public JobKind {
     const DesiredResource* desired = cluster.find_desired({job->resource()});
     if (!desired) return;
     if (seen_.job != job->id()) seen_ = Seen{job->id()};
+    // A live migration can end the fault before advance() has seen the verdict.
+    if (seen_.was_unreachable) return;
     const auto& rows = find_by(status, &ResourceStatus::name, desired->resource->name)->instances;
     const StateIndex index(cluster);
     DrillProgress slowest;
@@ -91,6 +93,7 @@ class DrillJobs final : public JobKind {
         if (vm->is_up()) seen_.answered.insert(name);
       } else if (vm && !reconciler::client_fault_on(index, *instance, vm->host).empty()) {
         // Waiting could hide it, because the VM may be live-migrated to another host.
+        seen_.was_unreachable = true;
         progress = {Stage::failed,
                     "is " + reconciler::describe_network_fault(cluster, index, *instance, *vm)};
       } else {
@@ -145,6 +148,8 @@ class DrillJobs final : public JobKind {
     Time gone_at = Time::max();  // When the first one was gone after that.
     // The instances whose former VMs had shown that they had booted.
     std::set<InstanceName> answered{};
+    // A new VM has run on a host that its clients cannot reach.
+    bool was_unreachable = false;
   };
 
   // The API admits only one at a time.
