@@ -84,10 +84,8 @@ std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
   if (!copies.arrivals.empty() && copies.arrivals.front()->arrival == Arrival::whole &&
       record.replication.state == ReplicationState::none)
     return "its migrated copy on " + index.host_name(copies.arrivals.front()->host);
-  for (const Observed* disk : copies.disks) {
-    if (is_abandoned(record, *disk) || disk->disk_unused) continue;
+  if (const Observed* disk = find_fallback_disk(record, copies))
     return "its older disk on " + index.host_name(disk->host);
-  }
   const bool awaits_older = !record.abandoned && record.host != HostId{};
   if (awaits_older)
     return "its older disk on " + index.host_name(record.host) + " once that is back";

@@ -415,6 +415,13 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
   return {};
 }
 
+const Observed* find_fallback_disk(const DiskRecord& record, const Copies& copies) {
+  const auto found = std::ranges::find_if(copies.disks, [&](const Observed* disk) {
+    return !is_abandoned(record, *disk) && !disk->disk_unused;
+  });
+  return found == copies.disks.end() ? nullptr : *found;
+}
+
 std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const StateIndex& index,
                                              const DesiredResource& desired,
                                              const Instance& instance, const DiskRecord& record,

@@ -70,6 +70,10 @@ void note_data_rollback(DiskRecord& record, const Instance& instance, const std:
 // True when an administrator has given this disk up.
 [[nodiscard]] bool is_abandoned(const DiskRecord& record, const Observed& disk);
 
+// Returns the disk on which the instance continues if its current one is abandoned: the newest of
+// `copies.disks` that a VM has used and that was not given up. Null if there is none.
+[[nodiscard]] const Observed* find_fallback_disk(const DiskRecord& record, const Copies& copies);
+
 // True for the retained disk that `agentctl undelete` has given to the instance.
 [[nodiscard]] bool is_undeleted_disk(const DiskRecord& record, const RetainedDisk& disk);
 

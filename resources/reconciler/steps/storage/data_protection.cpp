@@ -36,8 +36,16 @@ std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId ho
   const std::string abandon = abandon_command(s.name), replica = replica_advice(ctx, s);
   // The planner does not know the backups, and a resource without a schedule may have some too.
   const std::string restore = "agentctl backup restore " + s.name.value;
+  // A paused VM or a migrated copy would be used in place of an older disk.
+  const Observed* fallback = s.copies.current_vm() || !s.copies.arrivals.empty()
+                                 ? nullptr
+                                 : find_fallback_disk(ctx.disk_record(s), s.copies);
+  const std::string by_abandoning =
+      fallback && fallback->host != host
+          ? "continue on its older disk on " + ctx.index.host_name(fallback->host) + ": " + abandon
+          : "give up the data: " + abandon;
   const std::string restore_or_abandon =
-      ", restore a backup (" + restore + "), or give up the data: " + abandon;
+      ", restore a backup (" + restore + "), or " + by_abandoning;
   if (record.state == ReplicationState::in_sync) return restore_or_abandon + replica;
   const Observed* older = s.copies.disks.empty() ? nullptr : s.copies.disks.front();
   const FormerCopy* copy = older ? find_by(record.former, &FormerCopy::host, older->host) : nullptr;
@@ -46,7 +54,7 @@ std::string alternatives_to_disk(const Context& ctx, const Subject& s, HostId ho
            " and lose the writes since it left that host: " + abandon + replica;
   }
   if (replica.empty()) return restore_or_abandon;
-  return replica + ". To restore a backup: " + restore + ". To give up the data: " + abandon;
+  return replica + ". To restore a backup: " + restore + ". To " + by_abandoning;
 }
 
 bool is_on_unusable_drive(const HostView& host, const Observed& disk) {
