@@ -281,6 +281,7 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     answer.add_warnings("the hosts can delete from it; start its server with --append-only");
   }
   bool pending = false;
+  std::size_t failures = 0;
   const std::vector<HostId> hosts = backup_hosts(leader.cluster());
   // The first host has opened a new repository, but any host may have opened a stored one.
   for (std::size_t i = stored ? 0 : 1; i < hosts.size(); ++i) {
@@ -288,10 +289,19 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     const jobs::Status* seen = leader.jobs().run_query_task(
         hosts[i], make_query(jobs::LIST, repository, change.request_id() + name));
     pending = pending || seen == nullptr;
-    if (seen && seen->state() == jobs::FAILED)
-      answer.add_warnings("backups of the VMs on " + name + " will fail: " + seen->message());
+    if (seen == nullptr || seen->state() != jobs::FAILED) continue;
+    answer.add_warnings("backups of the VMs on " + name + " will fail: " + seen->message());
+    ++failures;
   }
   if (pending) return answer_pending(call);
+  if (created && repository.url().starts_with('/') && failures > 0 &&
+      failures == hosts.size() - 1) {
+    *answer.mutable_message() +=
+        "\nOnly " + leader.host_name(hosts.front()) +
+        " finds it, so mount it on the other hosts. If the path is mistyped or is on that host's "
+        "own disk, run: agentctl backup repo remove " +
+        change.name();
+  }
   store_changes(call, {{repository_key(change.name()), repository.SerializeAsString()}},
                 to_json(answer));
 }
