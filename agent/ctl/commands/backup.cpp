@@ -34,6 +34,7 @@ struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
   std::string resource, repository, id, name, first_address, url, password_file, rate, accept;
   std::string instance, source, destination, volume, partition;
+  std::optional<std::string> copy_name;
   std::vector<std::string> addresses;
   bool yes = false, dry_run = false, all_clusters = false, full = false;
 };
@@ -59,7 +60,7 @@ api::BackupRequest backup_request(const BackupOptions& options) {
   request.set_id(options.id);
   request.set_request_id(random_id());
   request.set_dry_run(options.dry_run);
-  request.set_name(options.name);
+  request.set_name(options.copy_name.value_or(""));
   request.set_accept(options.accept);
   request.set_first_address(options.first_address);
   request.set_all_clusters(options.all_clusters);
@@ -213,6 +214,8 @@ int run_backup_list(Context& context, const BackupOptions& options) {
 }
 
 int run_backup_restore(Context& context, const BackupOptions& options) {
+  // A request without a name replaces the disks of the original.
+  if (options.copy_name == "") throw Refusal{exit_usage, "the name after --as must not be empty"};
   api::BackupRequest request = backup_request(with_resolved_name(context, options));
   request.set_dry_run(true);
   const api::BackupAnswer preview = ask_until_answered(context, "POST", "/restore", request);
@@ -478,7 +481,7 @@ std::vector<Option> declare_backup_verify(BackupOptions& options) {
 std::vector<Option> declare_backup_restore(BackupOptions& options) {
   return job_options(
       options, {backup_id_option(options),
-                Option("--as NAME", &options.name, "Restore a copy under this name"),
+                Option("--as NAME", &options.copy_name, "Restore a copy under this name"),
                 Option("--map-address OLD=NEW", &options.addresses, "Give a VM another address"),
                 Option("--first-address ADDRESS", &options.first_address,
                        "Number the other addresses from this one"),

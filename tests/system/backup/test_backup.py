@@ -50,6 +50,7 @@ def test_a_copy_under_the_name_of_the_original_is_refused(cluster, store):
     pid = store.pid()
     refusal = backups.failure(cluster, "restore", "db", "--as", "db", "--yes")
     assert "db already exists" in refusal and "leave out --as" in refusal
+    assert "must not be empty" in backups.failure(cluster, "restore", "db", "--as", "", "--yes")
     assert (store.pid(), store.read()) == (pid, "lost")
 
 
