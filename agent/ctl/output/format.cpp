@@ -397,7 +397,7 @@ std::string show_drained_copies(const api::DrainView& view) {
 
 std::string show_drain(const api::DrainView& view) {
   if (view.drain() == api::DrainMode::no) {
-    return view.host() + " accepts VMs again; to move VMs back, run: agentctl rebalance\n";
+    return view.host() + " accepts VMs again; to even out the load, run: agentctl rebalance\n";
   }
   std::string out, disks;
   for (const api::EvacuationRow& row : view.instances()) {

@@ -35,7 +35,7 @@ export const host_actions = {
   undrain: {
     label: "Undrain",
     dialog: (host) => ({
-      text: "The host accepts VMs again. To move VMs back, rebalance the cluster afterwards.",
+      text: "The host accepts VMs again. To even out the load, rebalance the cluster afterwards.",
       run: () => post("v1/hosts/drain", {host, undo: true}),
     })
   },
