@@ -1,5 +1,7 @@
 // The state database: one SQLite file that is read at the start and then only written.
 #pragma once
+#include <cstdint>  // Debian 12's SQLiteCpp uses these types without including them.
+
 #include <SQLiteCpp/Database.h>
 
 #include <string>
