@@ -2,8 +2,6 @@
 
 import dataclasses
 import json
-import pathlib
-import re
 import socket
 
 from harness import image, samples
@@ -35,10 +33,8 @@ class Guest:
 def fio_images():
     """Creates an image directory for a cluster, with a mini image that has the test machine's fio."""
     images = recorder_images()
-    libraries = [path for path in re.findall(r"=> (/\S+)", run("ldd", FIO)) if "/libc.so" not in path]
-    files = {path: pathlib.Path(path) for path in (FIO, *libraries)}
-    image.add_to_mini(images, images / IMAGE, {**files, "/sbin/serve-fio": SERVER_SCRIPT},
-                      "::respawn:/sbin/serve-fio\n")
+    files = image.with_libraries(FIO) | {"/sbin/serve-fio": SERVER_SCRIPT}
+    image.add_to_mini(images, images / IMAGE, files, "::respawn:/sbin/serve-fio\n")
     sidecar = images / f"{IMAGE}.yaml"
     sidecar.write_text(sidecar.read_text("utf-8").replace(f"{images}/", ""), "utf-8")
     return images

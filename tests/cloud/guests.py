@@ -11,13 +11,13 @@ that runs the boot hook. It is like the data source Ec2, so a server has its UUI
 import email
 import json
 import pathlib
-import re
 import shutil
 import subprocess
 
 import yaml
 
 from harness.cluster import BUILD
+from harness.image import with_libraries
 from harness.network import run
 
 IMAGES = {"ami-debian": "cloud", "ami-mini": "mini", "ami-web": "web", "ami-sge": "sge", "ami-slurm": "slurm"}
@@ -51,9 +51,7 @@ def additions(directory, user_data, server):
                 if part.get_content_type() == "text/cloud-boothook")
     root = directory / "root"
     cloud_init = FAKE_CLOUD_INIT + (REPORT_HANDSHAKE if server else "")
-    libraries = {path for program in PROGRAMS
-                 for path in re.findall(r"=> (/\S+)", run("ldd", program)) if "/libc.so" not in path}
-    files = {path: pathlib.Path(path).read_bytes() for path in (*PROGRAMS, *libraries)}
+    files = {path: source.read_bytes() for path, source in with_libraries(*PROGRAMS).items()}
     files |= {f"/lib/modules/{module.name}": module.read_bytes() for module in MODULES.glob("*.ko")}
     files |= {"/boothook": hook.encode(), "/etc/boot.d/zz-cloud-init": cloud_init.encode(),
               "/usr/bin/cloud-init": b"#!/bin/sh\n",

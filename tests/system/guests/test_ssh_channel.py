@@ -5,10 +5,7 @@ tests share one `generic` resource on one host, and run in order.
 """
 
 import concurrent.futures
-import pathlib
-import re
 import signal
-import subprocess
 
 import pytest
 
@@ -52,9 +49,7 @@ generic:
 
 def make_image(cluster):
     """Creates a copy of the mini image with dropbear instead of the guest agent."""
-    linked = subprocess.run(["ldd", DROPBEAR], capture_output=True, text=True, check=True).stdout
-    libraries = [path for path in re.findall(r"=> (/\S+)", linked) if "/libc.so" not in path]
-    files = {path: pathlib.Path(path) for path in (DROPBEAR, *libraries)}
+    files = image.with_libraries(DROPBEAR)
     files["/usr/sbin/qemu-ga"] = "#!/bin/sh\nexec sleep 1000000\n"
     files["/etc/boot.d/cloud-init"] = CLOUD_INIT
     files["/usr/bin/cloud-init"] = "#!/bin/sh\n"

@@ -13,6 +13,22 @@ import tempfile
 PERL = "/usr/bin/perl"
 
 
+def with_libraries(*programs):
+    """Returns programs of the test machine and their shared libraries, as `files` for `add_to_mini`.
+
+    The guest has no ld.so.conf, so every library goes into the standard directory. That matters for
+    the libstdc++ of a GCC in /opt.
+    """
+    files = {}
+    for program in programs:
+        files[program] = pathlib.Path(program)
+        linked = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout
+        for library in map(pathlib.Path, re.findall(r"=> (/\S+)", linked)):
+            if library.name != "libc.so.6":  # The image already has libc.
+                files[f"/lib/x86_64-linux-gnu/{library.name}"] = library
+    return files
+
+
 def perl(*modules):
     """Returns the files of the test machine's perl-base and of `modules`, for `add_to_mini`.
 
@@ -22,10 +38,7 @@ def perl(*modules):
     loaded = subprocess.run(
         [PERL, "-e", f"{uses} print join qq(\\n), values %INC, @DynaLoader::dl_shared_objects"],
         capture_output=True, text=True, check=True).stdout.split()
-    linked = subprocess.run(["ldd", PERL], capture_output=True, text=True, check=True).stdout
-    libraries = [path for path in re.findall(r"=> (/\S+)", linked)
-                 if "/libc.so" not in path]  # The image already has libc.
-    return {path: pathlib.Path(path) for path in [PERL, *loaded, *libraries]}
+    return with_libraries(PERL) | {path: pathlib.Path(path) for path in loaded}
 
 
 def add_to_mini(images, target, files, inittab="", base_name="mini"):

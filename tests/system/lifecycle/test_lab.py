@@ -6,8 +6,6 @@ one lab and run in order.
 
 import json
 import os
-import pathlib
-import re
 import shutil
 import subprocess
 import time
@@ -43,9 +41,7 @@ def make_images():
     (images / "boot").mkdir(parents=True)
     for name in ("mini.qcow2", "mini.qcow2.yaml", "boot/mini.cpio", "boot/vmlinux"):
         shutil.copy(IMAGES / name, images / name)
-    linked = subprocess.run(["ldd", DROPBEAR], capture_output=True, text=True, check=True).stdout
-    libraries = [path for path in re.findall(r"=> (/\S+)", linked) if "/libc.so" not in path]
-    files = {path: pathlib.Path(path) for path in (DROPBEAR, *libraries)}
+    files = image.with_libraries(DROPBEAR)
     files["/etc/boot.d/dropbear"] = "#!/bin/sh\nmkdir -p /etc/dropbear; chmod 755 /\n"
     image.add_to_mini(images, images / "classroom.qcow2", files, f"::respawn:{DROPBEAR} -F -E -R\n")
     sidecar = images / "classroom.qcow2.yaml"
