@@ -12,6 +12,15 @@ namespace {
 
 using pugi::xml_node;
 
+// libvirt refuses a topology that does not add up to the maximum number of vCPUs.
+void remove_topology_of_other_size(xml_node domain, int most_vcpus) {
+  unsigned in_topology = 1;
+  for (const pugi::xml_attribute level : domain.child("cpu").child("topology").attributes()) {
+    in_topology *= level.as_uint();
+  }
+  if (std::cmp_not_equal(in_topology, most_vcpus)) domain.child("cpu").remove_child("topology");
+}
+
 void sanitize_interface(xml_node interface) {
   const std::string target = value_of(interface.child("target"), "dev");
   for (const char* made_by_libvirt : {"vnet", "tap", "macvtap", "macvlan"}) {
@@ -139,12 +148,7 @@ void set_size(xml_node domain, const Instance& instance) {
   for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
     remove_all(domain.child("cputune"), name);
   }
-  unsigned in_topology = 1;
-  for (const pugi::xml_attribute level : domain.child("cpu").child("topology").attributes()) {
-    in_topology *= level.as_uint();
-  }
-  if (in_topology != static_cast<unsigned>(std::max(instance.vcpus, instance.vcpus_max)))
-    domain.child("cpu").remove_child("topology");
+  remove_topology_of_other_size(domain, std::max(instance.vcpus, instance.vcpus_max));
   remove_numa(domain);
   // QEMU refuses a memory size below one page.
   xml_node backing = domain.child("memoryBacking");
@@ -156,8 +160,12 @@ void set_size(xml_node domain, const Instance& instance) {
 // been plugged in does not exist, so no guest can use it.
 void allow_memory_and_cpu_hotplug(xml_node domain, const Instance& instance) {
   constexpr int memory_slots = 32;  // Each increase takes one until the next start.
-  const int most_vcpus = std::max(instance.vcpus, instance.vcpus_max);
+  // QEMU's emulator omits the guest's memory barriers unless the VM has room for a second vCPU.
+  // (pitfall L41: lost interrupts under emulation)
+  const int least_room = has_value(domain, "type", "qemu") && is_pc(domain) ? 2 : 1;
+  const int most_vcpus = std::max({instance.vcpus, instance.vcpus_max, least_room});
   if (most_vcpus > instance.vcpus) {
+    remove_topology_of_other_size(domain, most_vcpus);
     set_text(domain, "vcpu", std::to_string(most_vcpus));
     set_attribute(domain.child("vcpu"), "current", std::to_string(instance.vcpus));
   }

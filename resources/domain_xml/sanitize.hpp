@@ -17,7 +17,8 @@ void remove_original_settings(pugi::xml_node domain);
 // cells, memory modules and limits, and the states and pinning of single vCPUs.
 void set_size(pugi::xml_node domain, const Instance& instance);
 
-// Prepares the VM for more memory and vCPUs, up to its maximum. The <cpu> must be final.
+// Prepares the VM for more memory and vCPUs, up to its maximum. An emulated PC gets room for at
+// least two vCPUs. The domain must have its final type, machine type and CPU model.
 void allow_memory_and_cpu_hotplug(pugi::xml_node domain, const Instance& instance);
 
 // Removes the features that need KVM. Without KVM, QEMU would not start with them.

@@ -61,7 +61,7 @@ void limit_interface(xml_node interface, std::uint64_t bytes_per_second) {
 // The machine type decides, so that the guest sees the same on each host. The desktop editions of
 // Windows use at most two sockets.
 void set_cpu_topology(xml_node domain, const DomainInput& input) {
-  const int vcpus = std::max(input.instance.vcpus, input.instance.vcpus_max);
+  const int vcpus = domain.child("vcpu").text().as_int();
   if (vcpus == 1 || !is_pc(domain) || domain.child("cpu").child("topology")) return;
   const std::string machine = value_of(domain.child("os").child("type"), "machine");
   int version = major_version(machine.substr(machine.rfind('-') + 1));

@@ -15,7 +15,7 @@ inline constexpr const char* disk_limit_group = "cierzo";  // QEMU's throttle gr
 void limit_interface(pugi::xml_node interface, std::uint64_t bytes_per_second);
 
 // Makes the vCPUs cores of one socket, unless that would prevent a live migration to a newer QEMU.
-// The domain must have its final <cpu> and machine type.
+// The domain must have its final <vcpu>, <cpu> and machine type.
 void set_cpu_topology(pugi::xml_node domain, const DomainInput& input);
 
 // Sets direct I/O, the I/O thread and the limits. The domain must have its disks and SCSI

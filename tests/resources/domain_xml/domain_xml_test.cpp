@@ -101,6 +101,36 @@ TEST(DomainXml, OnlyAnOldEmulatorGetsPaddedMemory) {
   EXPECT_EQ(domain_xml(kvm).find("qemu:arg"), std::string::npos) << "a dump keeps no padding";
 }
 
+TEST(DomainXml, AnEmulatedPcHasRoomForASecondVcpu) {
+  const auto has = [](const DomainInput& input, const char* part) {
+    return domain_xml(input).contains(part);
+  };
+  DomainInput emulated = plain();
+  emulated.instance.vcpus = 1;
+  EXPECT_TRUE(has(emulated, R"(<vcpu current="1">2<)"));
+
+  DomainInput growing = emulated;
+  growing.instance.memory_max_kib = 4 << 20;
+  EXPECT_TRUE(has(growing, R"(<cell id="0" cpus="0-1")"));
+
+  DomainInput with_topology = emulated;
+  with_topology.instance.domain_template =
+      "<domain type='qemu'><os><type>hvm</type></os>"
+      "<cpu><topology sockets='1' cores='1' threads='1'/></cpu></domain>";
+  EXPECT_TRUE(has(with_topology, R"(<topology sockets="2" cores="1" threads="1")"));
+
+  DomainInput kvm = emulated;
+  kvm.virtualization = "kvm";
+  kvm.instance.domain_template = domain_xml(emulated);
+  EXPECT_TRUE(has(kvm, "<vcpu>1<"));
+  EXPECT_FALSE(has(kvm, "<topology"));
+
+  DomainInput without_hotplug = emulated;
+  without_hotplug.instance.domain_template =
+      "<domain type='qemu'><os><type arch='aarch64' machine='virt'>hvm</type></os></domain>";
+  EXPECT_TRUE(has(without_hotplug, "<vcpu>1<"));
+}
+
 TEST(DomainXml, AStandbyGetsItsVolumesAndLinksOnlyInTheTakeover) {
   DomainInput input = plain();
   const Volumes& volumes = input.instance.volumes = {{"data", {1 << 20, "/srv"}}};
