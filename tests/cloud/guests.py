@@ -117,6 +117,7 @@ def boot(cluster, directory, image, address, user_data, server=None):
     return subprocess.Popen(
         ["qemu-system-x86_64", "-nodefaults", "-display", "none",
          "-accel", "kvm" if cluster.virtualization == "kvm" else "tcg",
+         "-smp", "1,maxcpus=2",  # See L41 in PITFALLS.md.
          "-kernel", cluster.images / sidecar["kernel"], "-initrd", initrd,
          "-append", sidecar["cmdline"], "-serial", f"file:{directory}/console",
          "-drive", f"file={disk},if=virtio", "-device", "virtio-rng-pci",

@@ -60,12 +60,13 @@ def outer_vm_options(kernel_options, features=""):
         processor = ["-accel", "kvm", "-cpu", f"host{features}", "-smp", "2"]
     else:
         # QEMU emulates a basic CPU several times faster than one with all features.
-        processor = ["-accel", "tcg", "-cpu", f"qemu64,+svm,+npt{features}", "-smp", "1"]
+        # The room for a second vCPU avoids lost interrupts (PITFALLS.md, L41).
+        processor = ["-accel", "tcg", "-cpu", f"qemu64,+svm,+npt{features}", "-smp", "1,maxcpus=2"]
         # These options disable features that are slow under emulation. The TSC rate is passed
         # explicitly: calibration fails on a busy test machine, and other clock sources are slow.
         cpus = pathlib.Path("/proc/cpuinfo").read_text(encoding="utf-8")
         khz = round(float(re.search(r"cpu MHz\s*: ([0-9.]+)", cpus)[1]) * 1000)
-        kernel_options += (" nokaslr norandmaps clearcpuid=erms,fsrm,rep_good cryptomgr.notests"
+        kernel_options += (" nokaslr norandmaps clearcpuid=erms,fsrm,rep_good cryptomgr.notests nr_cpus=1"
                            f" init_on_alloc=0 no_timer_check tsc=reliable tsc_early_khz={khz}")
     return ["-nodefaults", "-display", "none", "-machine", "q35", *processor, "-m", "3072",
             "-device", "virtio-rng-pci", "-append", kernel_options]
