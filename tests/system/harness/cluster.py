@@ -364,12 +364,22 @@ types: [{", ".join(str(directory) for directory in types)}]
         return [json.loads(line) for line in text.splitlines() if line.strip()]
 
     def wait_until(self, condition, seconds, what, poll=0.1):
-        """Calls waiting.wait_until. A timeout includes the logs of every host."""
-        return wait_until(condition, seconds, what, logs=self.log_tail, poll=poll)
+        """Calls waiting.wait_until. A timeout includes the status and the logs of every host."""
+        return wait_until(condition, seconds, what, poll=poll,
+                          logs=lambda: f"{self.status_text()}\n{self.log_tail()}")
+
+    def status_text(self):
+        """The output of `agentctl status` on the first host that gets it from a leader."""
+        for host in self.hosts:
+            if host.powered and "agentd" in host.daemons:
+                with contextlib.suppress(CommandFailed, subprocess.TimeoutExpired):
+                    return self.agentctl(host, "status", seconds=2)
+        return "no host gets a status from a leader"
 
     def log_tail(self):
-        """The last lines of every log of every host."""
-        return "\n".join(text for text in (host.log_tail() for host in self.hosts) if text)
+        """The last lines of every log of every host. Those of hosts without power come last."""
+        hosts = sorted(self.hosts, key=lambda host: not host.powered)
+        return "\n".join(text for text in (host.log_tail() for host in hosts) if text)
 
     def save_views(self, directory):
         """Adds every host's status and events to a directory that `save_logs` has filled."""

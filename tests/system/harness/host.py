@@ -290,7 +290,7 @@ class Host:
         return self.run("virsh", "--quiet", "--connect", "qemu:///system", *command)
 
     def describe_vms(self):
-        """Returns the registers, disk counters and agent channel of every running VM, as text.
+        """Returns the registers, disk counters and queue, and agent channel of every running VM.
 
         Each VM is read twice, which shows whether a silent guest has halted, spins or still advances.
         Its channel is shown as both QEMU and libvirt see it, in case libvirt has missed an event.
@@ -301,6 +301,8 @@ class Host:
                       virsh qemu-monitor-command "$vm" --hmp 'info registers -a'
                       virsh domblkstat "$vm"; sleep 0.2
                     done
+                    virsh qemu-monitor-command "$vm" --hmp \\
+                      'info virtio-queue-status /machine/peripheral/virtio-disk0/virtio-backend 0'
                     virsh qemu-monitor-command "$vm" '{"execute": "query-chardev"}'
                     virsh dumpxml "$vm" | grep guest_agent; done"""
         return subprocess.run(["timeout", "--signal=KILL", "10", *self.enter, "env",
