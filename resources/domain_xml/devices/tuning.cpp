@@ -66,8 +66,10 @@ void set_cpu_topology(xml_node domain, const DomainInput& input) {
   const std::string machine = value_of(domain.child("os").child("type"), "machine");
   int version = major_version(machine.substr(machine.rfind('-') + 1));
   if (version == 0) version = static_cast<int>(input.qemu_version / 1'000'000);
-  const bool has_one_socket =
-      input.instance.os == GuestOs::windows || version >= qemu_with_multicore_features;
+  // An emulated VM has room for a second vCPU even if it never gets one.
+  const bool may_use_several = std::max(input.instance.vcpus, input.instance.vcpus_max) > 1;
+  const bool has_one_socket = (input.instance.os == GuestOs::windows && may_use_several) ||
+                              version >= qemu_with_multicore_features;
   add_child(child(domain, "cpu"), "topology",
             {{"sockets", std::to_string(has_one_socket ? 1 : vcpus)},
              {"cores", std::to_string(has_one_socket ? vcpus : 1)},

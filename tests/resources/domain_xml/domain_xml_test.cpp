@@ -119,6 +119,10 @@ TEST(DomainXml, AnEmulatedPcHasRoomForASecondVcpu) {
       "<cpu><topology sockets='1' cores='1' threads='1'/></cpu></domain>";
   EXPECT_TRUE(has(with_topology, R"(<topology sockets="2" cores="1" threads="1")"));
 
+  DomainInput windows = emulated;
+  windows.instance.os = GuestOs::windows;
+  EXPECT_TRUE(has(windows, R"(<topology sockets="2" cores="1")")) << "it can migrate to QEMU 10";
+
   DomainInput kvm = emulated;
   kvm.virtualization = "kvm";
   kvm.instance.domain_template = domain_xml(emulated);
