@@ -44,6 +44,8 @@ void remove_all(xml_node parent, const char* name) {
   }
 }
 
+bool is_emulated(xml_node domain) { return has_value(domain, "type", "qemu"); }
+
 bool is_pc(xml_node domain) {
   const xml_node type = domain.child("os").child("type");
   const std::string_view arch = type.attribute("arch").as_string("x86_64");

@@ -29,6 +29,8 @@ void remove_all(pugi::xml_node parent, const char* name);
 
 // True for a Q35 or i440FX machine.
 bool is_pc(pugi::xml_node domain);
+// True if QEMU emulates the CPUs of the domain, instead of using KVM.
+bool is_emulated(pugi::xml_node domain);
 // Appends words to the command line that libvirt gives QEMU.
 void add_qemu_arguments(pugi::xml_node domain, std::initializer_list<std::string> words);
 

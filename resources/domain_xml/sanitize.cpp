@@ -162,7 +162,7 @@ void allow_memory_and_cpu_hotplug(xml_node domain, const Instance& instance) {
   constexpr int memory_slots = 32;  // Each increase takes one until the next start.
   // QEMU's emulator omits the guest's memory barriers unless the VM has room for a second vCPU.
   // (pitfall L41: lost interrupts under emulation)
-  const int least_room = has_value(domain, "type", "qemu") && is_pc(domain) ? 2 : 1;
+  const int least_room = is_emulated(domain) && is_pc(domain) ? 2 : 1;
   const int most_vcpus = std::max({instance.vcpus, instance.vcpus_max, least_room});
   if (most_vcpus > instance.vcpus) {
     remove_topology_of_other_size(domain, most_vcpus);

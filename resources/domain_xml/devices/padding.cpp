@@ -13,8 +13,6 @@ using pugi::xml_node;
 constexpr std::string_view padded_backend = "memory-backend-ram,id=padded.ram,size=";
 constexpr unsigned long fixed_in = 9'000'000;
 
-bool is_emulated(xml_node domain) { return has_value(domain, "type", "qemu"); }
-
 // Returns the first of the six words of the padding, if there is one.
 xml_node find_padding(xml_node domain) {
   const auto is_backend = [](xml_node node) {
