@@ -20,6 +20,12 @@ jobs:
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # The linters must know which files are new.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - run: git config --global --add safe.directory "$PWD"
       - name: Install CMake
         run: >
           curl --fail --location https://github.com/Kitware/CMake/releases/download/v4.4.4/cmake-4.4.4-linux-x86_64.tar.gz |

@@ -49,7 +49,7 @@ def find_modules():
     modules = {}
     for file in sorted(pathlib.Path("tests").glob("*/**/test_*.py")):
         directory = file.parts[1]
-        if directory not in ("kvm", "runner"):  # The tiers kvm and unit run these.
+        if directory not in ("kvm", "lint", "runner"):  # The tiers kvm, new-files and unit run these.
             tier = "packages" if directory == "debian" else directory
             modules[str(file.relative_to("tests"))] = [tier, str(file)]
     if "CIERZO_TORQUE_IMAGE" not in os.environ:  # Debian has no TORQUE; see CONTRIBUTING.md.
