@@ -551,6 +551,7 @@ std::string domain_xml(const DomainInput& input) {
   set_guest_agent(devices);
   if (!input.instance.spec.rescue_cd.empty())
     boot_once_from_cd(domain, input.cdroms.empty() ? "" : input.cdroms.back());
+  add_video_card(domain);
   if (input.instance.timeouts.hang != Duration::zero()) add_panic_device(domain, devices);
   set_watchdog(devices, input.instance.watchdog);
   set_console(devices, input.console_log);

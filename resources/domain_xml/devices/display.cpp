@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <pugixml.hpp>
+#include <set>
 #include <vector>
 
 namespace cierzo {
@@ -68,6 +69,28 @@ void set_display(xml_node devices, Display display) {
   remove_devices(devices, disables_usb);
   if (next_controller_index(devices, "usb") == 0) add_usb_controller(devices);
   add_child(devices, "input", {{"type", "tablet"}, {"bus", "usb"}});
+}
+
+// libvirt fills the slots from the front. A card at the back leaves the other devices at their
+// addresses, by which a guest names its interfaces and finds their settings.
+void add_video_card(xml_node domain) {
+  constexpr unsigned last_free_slot = 0x19;  // The slots above are those of a Q35's own devices.
+  const xml_node devices = domain.child("devices");
+  if (!is_pc(domain) || domain.child("os").child("kernel") || devices.child("video") ||
+      devices.child("graphics"))
+    return;
+  std::set<unsigned> taken;
+  for (const xml_node device : devices.children()) {
+    const xml_node address = device.child("address");
+    if (has_value(address, "type", "pci") && address.attribute("bus").as_uint() == 0)
+      taken.insert(address.attribute("slot").as_uint());
+  }
+  unsigned slot = last_free_slot;
+  while (slot > 0 && taken.contains(slot)) --slot;
+  if (slot == 0) return;
+  const xml_node video = add_child(devices, "video", {});
+  add_child(video, "model", {{"type", "vga"}});
+  add_child(video, "address", {{"type", "pci"}, {"bus", "0"}, {"slot", std::to_string(slot)}});
 }
 
 std::string find_vnc_socket(const std::string& xml) {

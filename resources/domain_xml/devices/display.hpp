@@ -19,6 +19,10 @@ int add_usb_controller(pugi::xml_node devices);
 // Applies the attribute `display`. The VNC server listens on a Unix socket that libvirt chooses.
 void set_display(pugi::xml_node devices, Display display);
 
+// Gives a PC that boots through its firmware a video card, unless the domain names one or has a
+// display. It opens no port. The GRUB of Debian's cloud images hangs without a video card.
+void add_video_card(pugi::xml_node domain);
+
 // Returns the Unix socket of the VNC server from the XML of a running domain, or "".
 [[nodiscard]] std::string find_vnc_socket(const std::string& xml);
 

@@ -32,6 +32,10 @@
     <channel type="unix">
       <target type="virtio" name="org.qemu.guest_agent.0" />
     </channel>
+    <video>
+      <model type="vga" />
+      <address type="pci" bus="0" slot="25" />
+    </video>
     <panic model="isa" />
     <serial type="pty">
       <log file="/var/log/cierzo/myweb-server-1.log" append="off" />
