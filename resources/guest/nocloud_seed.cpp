@@ -24,6 +24,8 @@ add_agent() {
     export DEBIAN_FRONTEND=noninteractive
     apt-get -q update
     apt-get -q -y -o DPkg::Lock::Timeout=300 install qemu-guest-agent
+    # The agent sets the clock with hwclock, but does not depend on it.
+    installed hwclock || apt-get -q -y -o DPkg::Lock::Timeout=300 install util-linux-extra
   elif installed dnf; then
     dnf -y install qemu-guest-agent
   elif installed zypper; then
