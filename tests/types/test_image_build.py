@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import cluster as harness_cluster, samples
+from harness import cluster as harness_cluster, enclosure, samples
 
 RECIPE = """
 image: built.qcow2
@@ -27,9 +27,10 @@ generic:
 
 
 @pytest.fixture(scope="module", name="cluster")
-def cluster_with_its_own_images(tmp_path_factory):
+def cluster_with_its_own_images():
     """One host, whose image directory has links to the images that the tests share."""
-    images = tmp_path_factory.mktemp("images")
+    images = enclosure.scratch() / "images"
+    images.mkdir()
     for name in ("boot", "mini.qcow2", "mini.qcow2.yaml"):
         (images / name).symlink_to(harness_cluster.IMAGES / name)
     with harness_cluster.Cluster(hosts=1, images=images) as created:

@@ -95,6 +95,9 @@ def run(command, environment=None, descriptors=()):
     SCRATCH_BASE.mkdir(parents=True, exist_ok=True)
     _remove_abandoned()
     directory = pathlib.Path(tempfile.mkdtemp(prefix="cluster-", dir=SCRATCH_BASE))
+    for path in (directory, *directory.parents):
+        if REPOSITORY in path.parents:  # QEMU's user must reach the hosts' disks.
+            path.chmod(path.stat().st_mode | 0o011)
     child = None
 
     def end(number, _frame):
@@ -127,6 +130,7 @@ def run(command, environment=None, descriptors=()):
 
 def _first(command):
     """The enclosure's first process: mounts /run and /sys, runs the command and reaps orphans."""
+    os.umask(0o022)  # QEMU's user must be able to enter the hosts' directories.
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
     subprocess.run(["mount", "-t", "sysfs", "sysfs", "/sys"], check=True)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)

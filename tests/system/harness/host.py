@@ -33,12 +33,9 @@ host_uuid = "{uuid}"
 log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 """
 
-# A host has no cgroup controllers. With another stdio_handler it would need virtlogd.
+# As on Debian, QEMU runs as libvirt-qemu, and libvirt gives it the files of each VM. A host has no
+# AppArmor and no cgroup controllers. With another stdio_handler it would need virtlogd.
 QEMU_CONF = """\
-user = "root"
-group = "root"
-dynamic_ownership = 0
-remember_owner = 0
 security_driver = "none"
 namespaces = [ ]
 cgroup_controllers = [ ]

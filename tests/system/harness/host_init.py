@@ -10,6 +10,7 @@ DIRECTORY/ready appears when the host can run commands.
 import os
 import pathlib
 import signal
+import stat
 import subprocess
 import sys
 import uuid
@@ -31,8 +32,8 @@ def mount(*arguments):
     subprocess.run(["mount", *arguments], check=True)
 
 
-# libvirtd looks these accounts up even if QEMU runs as root. Installing libvirt-daemon-system would
-# create them, but would also start a libvirtd on the test machine.
+# QEMU's accounts. Installing libvirt-daemon-system would create them, but would also start a
+# libvirtd on the test machine.
 ACCOUNTS = {
     "/etc/passwd": "libvirt-qemu:x:64055:64055::/var/lib/libvirt:/usr/sbin/nologin",
     "/etc/group": "libvirt-qemu:x:64055:",
@@ -61,6 +62,29 @@ def mount_private(source, path):
     mount("--rbind", source, path)
 
 
+def admit_qemu():
+    """Lets QEMU's user use KVM and reach the checkout, which may be in a private home directory.
+
+    Only this host sees the change: a private directory is replaced by one with the same entries.
+    """
+    if os.path.exists("/dev/kvm"):
+        subprocess.run(["cp", "--archive", "/dev/kvm", "/run/kvm"], check=True)
+        os.chmod("/run/kvm", 0o666)
+        mount("--bind", "/run/kvm", "/dev/kvm")
+    for number, private in enumerate((*reversed(REPOSITORY.parents), REPOSITORY)):
+        if private.stat().st_mode & stat.S_IXOTH:
+            continue
+        copy = pathlib.Path(f"/run/checkout{number}")
+        copy.mkdir(0o711)
+        for entry in private.iterdir():
+            if entry.is_symlink():
+                (copy / entry.name).symlink_to(entry.readlink())
+            else:
+                (copy / entry.name).mkdir() if entry.is_dir() else (copy / entry.name).touch()
+                mount("--rbind", entry, copy / entry.name)
+        mount("--rbind", copy, private)
+
+
 def main(name, directory):
     """Never returns: the host runs until this process is killed."""
     subprocess.run(["hostname", name], check=True)
@@ -72,6 +96,7 @@ def main(name, directory):
     add_accounts(directory)
     for path in ("/run", "/dev/shm"):
         mount("-t", "tmpfs", "tmpfs", path)
+    admit_qemu()
     mount("-t", "sysfs", "sysfs", "/sys")  # Shows this host's interfaces, and no cgroups.
     # Like a real host, each host gets a new boot ID at every boot.
     boot_id = pathlib.Path("/run/boot_id")

@@ -32,6 +32,7 @@ echo libvirt-qemu:x:64055:64055::/:/bin/false >>/etc/passwd
 echo libvirt-qemu:x:64055: >>/etc/group
 rm -f /usr/bin/qemu-system-i386  # libvirt would probe it too.
 {setup}
+[ ! -e /dev/kvm ] || chmod 666 /dev/kvm
 libvirtd --daemon
 virsh capabilities >/dev/null
 {programs}/cierzo-guard &

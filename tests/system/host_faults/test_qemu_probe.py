@@ -42,6 +42,7 @@ def test_qemu_is_probed_without_a_vm(tmp_path):
 @pytest.mark.parametrize("client", ["agentd", "virsh"])
 def test_a_vm_starts_although_the_probe_hangs(tmp_path, client):
     emulator = tmp_path / "qemu-system-x86_64"
+    tmp_path.chmod(0o777)  # QEMU's user runs it, and writes there.
     emulator.write_text(HANGS_ONCE, encoding="utf-8")
     emulator.chmod(0o755)
     with Cluster(hosts=1, types=[samples.TYPES], own={"/usr/local/bin": tmp_path},
@@ -69,6 +70,7 @@ exec /usr/bin/qemu-system-x86_64 "$@"
 
 def test_a_host_offers_no_feature_that_its_qemu_lacks(tmp_path):
     emulator = tmp_path / "qemu-system-x86_64"
+    tmp_path.chmod(0o755)  # QEMU's user runs it.
     emulator.write_text(WITHOUT_QUORUM, encoding="utf-8")
     emulator.chmod(0o755)
     with Cluster(hosts=2, types=[samples.TYPES], own={"/usr/local/bin": tmp_path}, probed=False) as cluster:
