@@ -6,6 +6,7 @@
 #include "agent/convergence/rows.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/model/reason.hpp"
+#include "resources/model/restart_policy.hpp"
 
 namespace cierzo::convergence {
 namespace {
@@ -33,6 +34,18 @@ bool is_stopped_by_user(const api::InstanceRow& instance) {
   return parse_reason_code(instance.reason_code()) == ReasonCode::stopped_by_user;
 }
 
+bool is_unobserved(const api::InstanceRow& instance) {
+  return parse_reason_code(instance.reason_code()) == ReasonCode::guest_unobserved;
+}
+
+// True when cloud-init has failed, or the guest has not come up within its boot_timeout.
+bool has_failed_to_boot(const api::InstanceRow& instance) {
+  const ReasonCode code = parse_reason_code(instance.reason_code());
+  return code == ReasonCode::cloud_init_failed ||
+         (instance.state() == api::InstanceState::booting &&
+          (instance.overdue() || code == ReasonCode::guest_unresponsive));
+}
+
 // A standby that follows a failed one has a reason, and is not awaited.
 bool awaits_standby(const api::InstanceRow& instance) {
   return instance.standby().state() == "booting" && instance.standby().reason().empty();
@@ -47,7 +60,7 @@ bool lacks_only_replicas(const api::ResourceRow& resource) {
     return instance.replication().state() == api::SyncState::syncing;
   };
   const auto is_done = [](const api::InstanceRow& instance) {
-    return is_serving(instance) || is_stopped_by_user(instance);
+    return (is_serving(instance) && !has_failed_to_boot(instance)) || is_stopped_by_user(instance);
   };
   const auto& all = resource.instances();
   return std::ranges::any_of(all, is_blocked) && std::ranges::all_of(all, is_done) &&
@@ -69,7 +82,7 @@ bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
   if (goal != Ensure::running) return is_down(instance);
   if (is_stopped_by_user(instance)) return true;
-  return is_serving(instance) && !awaits_resize(instance) &&
+  return is_serving(instance) && !awaits_resize(instance) && !has_failed_to_boot(instance) &&
          (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
@@ -103,18 +116,27 @@ void Progress::update_repairs(const api::InstanceRow& instance, std::vector<std:
   lines.push_back("warning: " + instance.last_repair());
 }
 
-bool Progress::update_guest(const api::InstanceRow& instance, Duration elapsed,
-                            std::vector<std::string>& lines) {
-  if (!needs_guests_ || !instance.guest_booting()) return false;
-  const auto [entry, is_new] = guests_awaited_.try_emplace(instance.name(), elapsed);
-  if (is_new) lines.push_back(shown_name(instance) + ": waiting for the guest to boot");
-  std::optional<Duration>& since = entry->second;
-  if (since && elapsed - *since >= guest_agent_timeout) {
-    lines.push_back("warning: the guest agent of " + shown_name(instance) +
-                    " has not responded; see: agentctl logs " + shown_name(instance));
-    since.reset();
+void Progress::update_unobserved(const api::InstanceRow& instance,
+                                 std::vector<std::string>& lines) {
+  if (!is_unobserved(instance)) return;
+  const std::string text = shown_name(instance) + ": " + instance.reason();
+  if (std::ranges::contains(warnings_, text)) return;
+  warnings_.push_back(text);
+  lines.push_back("warning: " + text);
+}
+
+// The reason of a slow boot has advice and the end of the console.
+void Progress::update_slow_boot(const api::InstanceRow& instance, Duration elapsed,
+                                std::vector<std::string>& lines) {
+  if (instance.state() != api::InstanceState::booting || has_failed_to_boot(instance)) {
+    next_boot_line_.erase(instance.name());
+    return;
   }
-  return since.has_value();
+  Duration& due =
+      next_boot_line_.try_emplace(instance.name(), elapsed + usual_boot_time).first->second;
+  if (elapsed < due) return;
+  due = elapsed + usual_boot_time;
+  lines.push_back(progress_line(instance, instance.reason()));
 }
 
 void Progress::update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines) {
@@ -149,25 +171,26 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   } else if (goal_was_shown_.contains(resource.name())) {
     superseded_ = resource.name();
   }
-  bool awaits_guest = false;
   for (const api::InstanceRow& instance : resource.instances()) {
     update_repairs(instance, lines);
     std::string& last = states_[instance.name()];
-    const std::string reason = notable_reason(instance);
+    const std::string reason = is_unobserved(instance) ? "" : notable_reason(instance);
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
     const bool unremarkable = is_at_goal(instance, goal) ||
                               (instance.state() == api::InstanceState::pending && reason.empty());
     const bool has_cloud_error =
         parse_reason_code(instance.reason_code()) == ReasonCode::cloud_error;
-    const std::string state = awaits_resize(instance) || has_cloud_error
-                                  ? instance.reason_code()
-                                  : api::word(instance.state());
+    const std::string state =
+        awaits_resize(instance) || has_cloud_error || has_failed_to_boot(instance)
+            ? instance.reason_code()
+            : api::word(instance.state());
     if (last != state && !(last.empty() && unremarkable))
       lines.push_back(progress_line(instance, reason));
     last = state;
     if (goal == Ensure::running) update_disk(instance, lines);
     update_standby(instance, lines);
-    if (update_guest(instance, elapsed, lines)) awaits_guest = true;
+    update_slow_boot(instance, elapsed, lines);
+    if (goal == Ensure::running) update_unobserved(instance, lines);
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
@@ -177,13 +200,12 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   const bool boots_standby =
       needs_replicas_ && std::ranges::any_of(resource.instances(), awaits_standby);
-  if (!awaits_guest && ((has_reached(resource, goal) && !boots_standby) ||
-                        (!needs_replicas_ && lacks_only_replicas(resource))))
+  if ((has_reached(resource, goal) && !boots_standby) ||
+      (!needs_replicas_ && lacks_only_replicas(resource)))
     return;
-  open_[resource.name()] = {boots_standby  ? "waiting for a standby to boot"
-                            : awaits_guest ? "waiting for a guest to boot"
-                                           : api::word(resource.state()),
-                            resource.instances()};
+  open_[resource.name()] = {
+      boots_standby ? "waiting for a standby to boot" : api::word(resource.state()),
+      resource.instances()};
   if (!resource.quarantine().empty()) {
     is_quarantined_ = true;
     failure_ = resource.name() + " is quarantined: " + resource.quarantine();
@@ -196,10 +218,10 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   const bool has_failed = resource.state() == api::ResourceState::failed;
   const bool has_stopped =
       std::ranges::any_of(resource.instances(), [](const api::InstanceRow& instance) {
-        return instance.state() == api::InstanceState::failed ||
+        return instance.state() == api::InstanceState::failed || has_failed_to_boot(instance) ||
                parse_reason_code(instance.reason_code()) == ReasonCode::update_stopped;
       });
-  if (!has_failed && !has_stopped && (awaits_guest || !lacks_only_replicas(resource))) {
+  if (!has_failed && !has_stopped && !lacks_only_replicas(resource)) {
     failed_since_.erase(resource.name());
     return;
   }

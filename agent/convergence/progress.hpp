@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -18,16 +17,13 @@ using Goals = std::map<std::string, Ensure>;
 
 // How long a resource may stay failed before waiting ends. It may recover until then.
 inline constexpr Duration failure_timeout = std::chrono::seconds(60);
-// A guest may have no guest agent at all.
-inline constexpr Duration guest_agent_timeout = std::chrono::minutes(2);
 
 class Progress {
  public:
   // Without `needs_replicas`, a resource whose replicas cannot be made counts as running too,
-  // and no standby is awaited. With `needs_guests`, the guest agents of VMs without scripts are
-  // awaited too, for up to guest_agent_timeout.
-  explicit Progress(Goals goals, bool needs_replicas = true, bool needs_guests = false)
-      : goals_(std::move(goals)), needs_replicas_(needs_replicas), needs_guests_(needs_guests) {}
+  // and no standby is awaited.
+  explicit Progress(Goals goals, bool needs_replicas = true)
+      : goals_(std::move(goals)), needs_replicas_(needs_replicas) {}
 
   // Returns one line for each instance that has changed its state or was repaired since the last
   // call: "myweb-server-1: running on node2". `elapsed` is the time since waiting began.
@@ -48,6 +44,8 @@ class Progress {
   [[nodiscard]] std::vector<std::string> open() const;
   // Returns the crashes, resets and restarts of services since the first status.
   [[nodiscard]] const std::vector<std::string>& repairs() const { return repairs_; }
+  // Returns one text for each guest that counts as running, although its boot cannot be seen.
+  [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
   // True when the resource is to run, but a user has stopped each of its instances.
   [[nodiscard]] bool stays_stopped(const std::string& name) const {
     return stopped_.contains(name);
@@ -61,22 +59,22 @@ class Progress {
   };
 
   void update_repairs(const api::InstanceRow& instance, std::vector<std::string>& lines);
-  // Returns whether the guest is still awaited.
-  bool update_guest(const api::InstanceRow& instance, Duration elapsed,
-                    std::vector<std::string>& lines);
+  void update_unobserved(const api::InstanceRow& instance, std::vector<std::string>& lines);
+  void update_slow_boot(const api::InstanceRow& instance, Duration elapsed,
+                        std::vector<std::string>& lines);
   void update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines);
   void update_standby(const api::InstanceRow& instance, std::vector<std::string>& lines);
   void update_resource(const api::ResourceRow& resource, Duration elapsed,
                        std::vector<std::string>& lines);
 
   Goals goals_;
-  bool needs_replicas_, needs_guests_;
+  bool needs_replicas_;
   std::map<std::string, std::uint32_t> repair_counts_;  // The last one of each instance.
   std::vector<std::string> repairs_;
-  // Since when each guest has been awaited. None once that has timed out.
-  std::map<std::string, std::optional<Duration>> guests_awaited_;
-  std::map<std::string, std::string> states_;  // The last state of each instance.
-  std::map<std::string, Pending> open_;        // The resources that have not reached their goal.
+  std::vector<std::string> warnings_;
+  std::map<std::string, Duration> next_boot_line_;  // When each booting instance gets a line.
+  std::map<std::string, std::string> states_;       // The last state of each instance.
+  std::map<std::string, Pending> open_;  // The resources that have not reached their goal.
   std::map<std::string, std::string> disk_steps_;      // The last step of each replicated disk.
   std::map<std::string, std::string> standby_states_;  // As last printed, by instance.
   std::map<std::string, Duration> failed_since_;

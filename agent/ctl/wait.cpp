@@ -122,12 +122,13 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
                             ? "already stored; to see the progress, run: agentctl status\n"
                             : "stored; to see the progress, run: agentctl status\n");
   }
-  Progress progress(goals, options.needs_replicas, options.needs_guests);
+  Progress progress(goals, options.needs_replicas);
   const auto begin = std::chrono::steady_clock::now();
   answer.set_outcome(await_goals(context, options, progress));
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.set_waited_seconds(std::chrono::duration<double>(waited).count());
   api::append(*answer.mutable_repairs(), progress.repairs());
+  api::append(*answer.mutable_warnings(), progress.warnings());
   if (answer.outcome() == api::ApplyOutcome::converged) {
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;

@@ -23,8 +23,8 @@ inline constexpr Duration poll_timeout_max = std::chrono::seconds(10);
 // The options of a subcommand that changes something and then waits for the result.
 struct WaitOptions {
   bool no_wait = false;
-  std::chrono::seconds timeout{600};                 // Zero waits forever.
-  bool needs_replicas = true, needs_guests = false;  // See Progress.
+  std::chrono::seconds timeout{600};  // Zero waits forever.
+  bool needs_replicas = true;         // See Progress.
 };
 
 [[nodiscard]] Option no_wait_option(WaitOptions& options);

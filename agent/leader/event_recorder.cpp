@@ -17,7 +17,7 @@ bool is_routine(ReasonCode code) {
          code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting ||
          code == ReasonCode::health_check_pending || code == ReasonCode::new_disk ||
          code == ReasonCode::link_down || code == ReasonCode::replica_sync ||
-         code == ReasonCode::replica_missing;
+         code == ReasonCode::replica_missing || code == ReasonCode::guest_unobserved;
 }
 
 // Returns whether a change of state gets an event. `before` is empty if this leader sees the
@@ -52,6 +52,7 @@ std::string describe_impairment(const ResourceStatus& resource) {
     } else if (instance.is_faulty && instance.state == InstanceState::pending) {
       causes.push_back(name + " cannot start");
     } else if (instance.is_faulty || instance.reason.code == ReasonCode::resize_blocked ||
+               instance.reason.code == ReasonCode::cloud_init_failed ||
                instance.reason.code == ReasonCode::health_check_unknown) {
       causes.push_back("of " + name + ": " + instance.reason.text);
     } else if (instance.host && instance.redundancy && instance.redundancy->blocked) {

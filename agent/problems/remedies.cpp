@@ -67,6 +67,7 @@ Remedies remedies_for_code(const api::StatusView& view, const std::string& resou
     case ReasonCode::rescue:
       return {{"screen", {name}}, {"end_rescue", {name}}};
     case ReasonCode::network_fault:
+    case ReasonCode::cloud_init_failed:
       return {{"console", {name}}};
     case ReasonCode::resize_blocked:
       return {{"migrate_vm", {name}}, {"restart_vm", {name}}};

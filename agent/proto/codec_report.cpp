@@ -67,6 +67,12 @@ void describe(Table<Silence>& table) {
   table.add("phase_since", &Silence::phase_since, age);
 }
 
+void describe(Table<GuestBoot>& table) {
+  table.add("stage", &GuestBoot::stage);
+  table.add("cloud_init_error", &GuestBoot::cloud_init_error);
+  table.add("console", &GuestBoot::console);
+}
+
 void describe(Table<Reachability>& table) {
   table.add("address", &Reachability::address);
   table.add("fault", &Reachability::fault);
@@ -162,6 +168,7 @@ void describe(Table<Observed>& table) {
   table.add("had_io_error", &Observed::had_io_error);
   table.add("lacks_hardware", &Observed::lacks_hardware);
   table.add("lost_files", &Observed::lost_files);
+  table.add("boot", &Observed::boot);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

@@ -574,6 +574,8 @@ void ActionRunner::begin(Configure configure) {
                                     limit](const GuestProgress& progress) {
     if (!progress.outcome.ok() || progress.exit_code != 0)
       return self->configure_failed(configure, progress, limit);
+    if (configure.network == NetworkBy::cloud_init && !monitor->has_network_and_volumes_set_up())
+      monitor->await_cloud_init_result();
     monitor->note_guest_configured(digest_after_script(configure.digest, progress.last_lines));
     self->finish({});
   });

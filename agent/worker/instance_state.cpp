@@ -62,6 +62,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     if (outcome.ok()) {
       started = now;
       forced_off = expects_end = false;
+      boot_watch.reset();
       hang.note_boot(now);
       // A guest that hangs in its takeover must not get the time for a boot.
       if (start_vm->standby != Incarnation{}) hang = HangDetector(now);
@@ -287,6 +288,7 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
     seen.spec = metadata.spec;
     seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
+    seen.boot = boot;
     if (guest_monitor) guest_monitor->describe(seen);
     seen.just_started =
         seen.readiness == Readiness::booting && started && now - *started < busy_boot_time;

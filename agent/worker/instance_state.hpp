@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "monitor/health/boot_watch.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "monitor/health/hang_detector.hpp"
 #include "resources/model/action.hpp"
@@ -77,6 +78,8 @@ struct LocalInstance {
   std::string address;       // From the last Configure of this VM, which overrides its metadata.
   ClaimedAddresses claimed;  // The addresses that the guest agent lists. They are only shown.
   HangDetector hang;
+  std::optional<BootWatch> boot_watch;  // None until the VM has been seen running.
+  GuestBoot boot;                       // The last judgment of `boot_watch`.
   bool forced_off = false;   // The last VM was destroyed, because its guest did not shut down.
   bool crashed = false;      // The last VM has ended, although no command was to end it.
   bool expects_end = false;  // A command may end the VM.

@@ -13,6 +13,11 @@ constexpr Duration network_probe_deadline = std::chrono::seconds(5);
 // A small guest has booted by then, and is spared the broadcasts.
 constexpr Duration first_probe_after = std::chrono::seconds(10);
 
+bool has_address_to_probe(const LocalInstance& local) {
+  return value_or(local.vm->metadata.spec.settings, "link") != "down" &&
+         !local.current_address().empty();
+}
+
 // A guest counts as booting until its address is configured or has answered, and again when its
 // agent stops responding. The loss of SSH is no such sign, because a network fault causes it too.
 std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time now) {
@@ -21,16 +26,15 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
   local.guest_monitor->describe(seen);
   const Time since = std::max(local.since, local.guest_monitor->answers_since());
   const VmMetadata& metadata = local.vm->metadata;
-  if (value_or(metadata.spec.settings, "link") == "down") return std::nullopt;
+  if (!has_address_to_probe(local)) return std::nullopt;
   const bool may_be_up = seen.takes_commands() || metadata.spec.access == GuestAccess::ssh;
   const HangDetector& hang = local.hang;
   const bool is_due = (!seen.network_digest.empty() && may_be_up) ||
                       (hang.address_has_answered() &&
                        (!hang.agent_has_answered() || seen.readiness == Readiness::up));
   const bool was_up = hang.address_has_answered() && hang.agent_has_answered();
+  if (!is_due && !was_up && now - since < first_probe_after) return std::nullopt;
   const std::string address = local.current_address();
-  if (address.empty() || (!is_due && !was_up && now - since < first_probe_after))
-    return std::nullopt;
   const auto fails = [](const auto& role) { return role.second.failures > 0; };
   return {{{metadata.instance, address, local.vm->ports, !seen.takes_commands() && !was_up},
            is_due && std::ranges::any_of(seen.roles, fails),
@@ -38,6 +42,11 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
 }
 
 }  // namespace
+
+bool NetworkMonitor::can_probe(const LocalInstance& local) const {
+  return probe_ != nullptr && has_address_to_probe(local) &&
+         !health_.was_left_out(local.vm->metadata.instance);
+}
 
 void NetworkMonitor::update(const std::vector<const LocalInstance*>& instances) {
   if (probe_ == nullptr) return;

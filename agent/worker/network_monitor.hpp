@@ -23,6 +23,8 @@ class NetworkMonitor {
   // Sets the size of the cluster, whose hosts share a budget of ARP broadcasts.
   void set_host_count(std::size_t count) { health_.set_host_count(count); }
 
+  // True unless it is known that no probe will reach the address of the VM, which must exist.
+  [[nodiscard]] bool can_probe(const LocalInstance& local) const;
   [[nodiscard]] const NetworkHealth& health() const { return health_; }
 
  private:

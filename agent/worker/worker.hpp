@@ -21,6 +21,7 @@
 #include "agent/runtime/log_sink.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
+#include "agent/worker/boot_monitor.hpp"
 #include "agent/worker/checks/check_sender.hpp"
 #include "agent/worker/cloud_gateway.hpp"
 #include "agent/worker/disk/access_monitor.hpp"
@@ -222,6 +223,8 @@ class Worker final : private MigratorOwner {
   CheckSender checks_;
   CloudGateway gateway_;
   HangMonitor hangs_;
+  BootMonitor boots_{deps_.executor, deps_.drivers.console, network_, *this,
+                     std::bind_front(&Worker::find_local, this)};
   StandbyMonitor standbys_;
   std::map<InstanceName, Local> locals_;
   // The accepted commands that the report lists as unfinished.

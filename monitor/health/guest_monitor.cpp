@@ -23,7 +23,8 @@ constexpr Duration ping_every_refused = 10s;
 // A probe detects a reboot that no event of the guest agent announced. With health checks it can be
 // rarer, because an unanswered check triggers a probe.
 constexpr Duration probe_every = 5s, probe_every_checked = 15s;
-constexpr Duration call_deadline = 8s;  // For one call to the guest agent.
+constexpr Duration probe_every_in_cloud_init = 1s;  // The guest's roles wait for its end.
+constexpr Duration call_deadline = 8s;              // For one call to the guest agent.
 constexpr Duration probe_timeout = 10s;
 constexpr Duration poll_first = 40ms, poll_slowest = 500ms;
 constexpr Duration poll_grace = 10s;   // Added to the timeout that the guest enforces.
@@ -55,8 +56,8 @@ GuestCommand command_of(const RoleCheck& check, std::string script, const char* 
 // Compares everything except the uptime.
 bool same_facts(const ProbeResult& result, const ProbeResult& other) {
   const auto facts = [](const ProbeResult& of) {
-    return std::tie(of.network_digest, of.configured, of.outputs, of.stopped, of.drained,
-                    of.joined);
+    return std::tie(of.network_digest, of.configured, of.outputs, of.stopped, of.drained, of.joined,
+                    of.cloud_init);
   };
   return facts(result) == facts(other);
 }
@@ -190,10 +191,12 @@ void GuestMonitor::handle_probe_result(const GuestProgress& progress, unsigned c
     booted_ = false;
     forget_results({});
   }
-  const bool same = answers_ && !rebooted && same_facts(knowledge_, knowledge);
+  const bool was_awaited = std::exchange(awaits_cloud_init_result_, false);
+  const bool same = answers_ && !rebooted && !was_awaited && same_facts(knowledge_, knowledge);
   knowledge_ = std::move(knowledge);
   known_at_ = now;
   probe_due_ = now + (checks_.has_checks() ? probe_every_checked : probe_every);
+  if (is_cloud_init_pending()) probe_due_ = now + probe_every_in_cloud_init;
   set_guest_answers(true);
   if (!same) changed_();
   run_next_step();
@@ -210,6 +213,12 @@ void GuestMonitor::set_guest_answers(bool answers) {
 
 bool GuestMonitor::lacks_shell() const {
   return access_ == GuestAccess::none || refused_probes_ >= refused_probes_max;
+}
+
+bool GuestMonitor::is_cloud_init_pending() const {
+  return awaits_cloud_init_result_ ||
+         (knowledge_.cloud_init.state == CloudInitResult::State::running &&
+          !has_network_and_volumes_set_up());
 }
 
 void GuestMonitor::set_agent_answers_without_shell(bool answers) {
@@ -478,6 +487,11 @@ void GuestMonitor::note_role_started(const RoleName& role, const std::string& di
   send_host_checks();
 }
 
+void GuestMonitor::await_cloud_init_result() {
+  awaits_cloud_init_result_ = true;
+  probe_now();
+}
+
 void GuestMonitor::refresh_outputs() { probe_due_ = executor_.now(); }
 
 void GuestMonitor::note_role_drained(const RoleName& role, bool done) {
@@ -577,6 +591,10 @@ std::set<RoleName> GuestMonitor::checked_roles(bool from_host) const {
 void GuestMonitor::describe(Observed& observed) const {
   observed.readiness = readiness();
   observed.guest_error = error_;
+  if (!knowledge_.boot.empty()) {
+    observed.boot = {is_cloud_init_pending() ? GuestBoot::Stage::cloud_init : GuestBoot::Stage::up,
+                     knowledge_.cloud_init.error};
+  }
   observed.network_digest = knowledge_.network_digest;
   observed.checks_digest = checks_.digest();
   for (const auto& [role, digest] : knowledge_.configured) {

@@ -55,6 +55,8 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void note_guest_configured(const std::string& network_digest);
   void note_role_started(const RoleName& role, const std::string& digest, bool ok);
   void note_role_stopped(const RoleName& role, const std::string& digest);
+  // Probes at once for the result of cloud-init, which the guest's first Configure has recorded.
+  void await_cloud_init_result();
   void refresh_outputs();  // Probes at once for the outputs of a `start`.
   void note_role_drained(const RoleName& role, bool done);
   void note_member_script_result(const RunScript& run, bool ok);  // For `join` and `leave`.
@@ -114,6 +116,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   void finish_check(const RoleName& role, const Checks::Result& result);
   void probe_now();
   [[nodiscard]] bool lacks_shell() const;
+  [[nodiscard]] bool is_cloud_init_pending() const;
   void set_agent_answers_without_shell(bool answers);
   // A running command and its polling schedule.
   struct Asking {
@@ -158,6 +161,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   bool had_agent_without_shell_ = false;  // In this boot.
   int refused_probes_ = 0;  // Consecutive ones, in a boot in which no command has run.
   bool is_frozen_ = false;
+  bool awaits_cloud_init_result_ = false;
   // The guest agent has closed its channel, as it does during a shutdown.
   bool agent_has_ended_ = false;
   bool outlives_agent_ = false;  // A check has passed well after the agent's last answer.

@@ -47,7 +47,10 @@ class HangDetector {
   void take(const std::optional<GuestActivity>& activity, Time now);
 
   [[nodiscard]] const Silence& silence() const { return silence_; }
-  // Both functions are about the current boot.
+  // These functions are about the current boot. Its beginning is unknown in a VM found running.
+  [[nodiscard]] std::optional<Time> boot_began() const {
+    return boot_was_seen_ ? std::optional(boot_began_) : std::nullopt;
+  }
   [[nodiscard]] bool agent_has_answered() const { return agent_answered_at_.has_value(); }
   [[nodiscard]] bool address_has_answered() const { return address_has_answered_; }
 

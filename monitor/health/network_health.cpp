@@ -134,8 +134,8 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
     const auto found = result.targets.find(name);
     vm.history.add(found == result.targets.end() ? "" : found->second, now);
     vm.answer.reset();
-    if (found != result.targets.end())
-      vm.answer = {!result.silent.contains(name), !vm.booting, *last_probe_};
+    vm.was_left_out = found == result.targets.end();
+    if (!vm.was_left_out) vm.answer = {!result.silent.contains(name), !vm.booting, *last_probe_};
   }
 }
 
@@ -183,6 +183,11 @@ Reachability NetworkHealth::reachability(const InstanceName& name, Time now) con
 std::optional<NetworkHealth::Answer> NetworkHealth::last_answer(const InstanceName& name) const {
   const auto found = vms_.find(name);
   return found == vms_.end() ? std::nullopt : found->second.answer;
+}
+
+bool NetworkHealth::was_left_out(const InstanceName& name) const {
+  const auto found = vms_.find(name);
+  return found != vms_.end() && found->second.was_left_out;
 }
 
 }  // namespace cierzo

@@ -46,6 +46,8 @@ class NetworkHealth {
   [[nodiscard]] Reachability reachability(const InstanceName& name, Time now) const;
   // Returns none if the VM has not been probed, or cannot be.
   [[nodiscard]] std::optional<Answer> last_answer(const InstanceName& name) const;
+  // True if the last probe has left the VM out, as it does in a network with `probe: false`.
+  [[nodiscard]] bool was_left_out(const InstanceName& name) const;
 
  private:
   // The recent results of one kind of probe.
@@ -71,6 +73,7 @@ class NetworkHealth {
     std::optional<Time> check_fails_since{};
     bool booting = false;
     bool is_awaited = false;  // The probe in progress has it as a target, with its current state.
+    bool was_left_out = false;
     std::optional<Answer> answer{};
     std::optional<Time> broadcast_at{};  // When it was last checked for an address conflict.
   };

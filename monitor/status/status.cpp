@@ -19,6 +19,7 @@
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/replication/hung_disk.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
+#include "resources/reconciler/steps/guest_boot.hpp"
 #include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -287,6 +288,7 @@ class Reporter {
           host && reconciler::has_dead_disk(*host, *copy))
         add_dead_disk(*host, status);
       if (copy->left_frozen && !stop) add_frozen_guest(status);
+      add_boot(desired, instance, *copy, status);
     }
     if (copy) status.rescue_cd = copy->spec.rescue_cd;
     if (status.state == InstanceState::rescue) add_rescue(status);
@@ -343,7 +345,7 @@ class Reporter {
       append(status.reason,
              {ReasonCode::waiting_for_dependency, "waiting to join " + joiner->name.value});
     }
-    status.is_guest_booting = status.state == InstanceState::running &&
+    status.is_guest_booting = is_running_or_booting(status) &&
                               copy->spec.access == GuestAccess::qemu_agent &&
                               copy->readiness == Readiness::booting;
     status.is_empty_after_failover = may_restart_on_empty_disk(instance);
@@ -353,6 +355,32 @@ class Reporter {
       status.standby = *standby;
     if (copies.launch || (!status.host && find_launch(cluster_, instance.name))) add_launch(status);
     return status;
+  }
+
+  static bool is_running_or_booting(const InstanceStatus& status) {
+    return status.state == InstanceState::running || status.state == InstanceState::booting;
+  }
+
+  // Adds the failure of cloud-init, the console of a slow boot, or that the boot cannot be seen.
+  void add_boot(const DesiredResource& desired, const Instance& instance, const Observed& vm,
+                InstanceStatus& status) const {
+    if (std::string text = reconciler::describe_cloud_init_failure(instance, vm); !text.empty()) {
+      // The text explains a failed `start` too, whose code then stays.
+      return append(status.reason, {is_running_or_booting(status) ? ReasonCode::cloud_init_failed
+                                                                  : status.reason.code,
+                                    std::move(text)});
+    }
+    const bool is_late =
+        cluster_.overdue.contains(instance.name) ||
+        cluster_.now - vm.since >= std::min(usual_boot_time, instance.timeouts.boot);
+    if (status.state == InstanceState::booting && is_late) {
+      if (std::string text = reconciler::describe_console(vm); !text.empty())
+        append(status.reason, {ReasonCode::guest_booting, std::move(text)});
+    } else if (status.state == InstanceState::running && !has_host_check(desired, instance) &&
+               reconciler::boot_stage(instance, vm) == GuestBoot::Stage::unobserved) {
+      append(status.reason,
+             {ReasonCode::guest_unobserved, reconciler::describe_unobserved_guest(instance)});
+    }
   }
 
   // A stateless VM restarts on its disk too, unless its host is drained.
@@ -492,11 +520,12 @@ class Reporter {
     if (copy.is_in_rescue()) return InstanceState::rescue;
     if (is_taken_down(copy) && cluster_.find_request(instance.name, InstanceRequest::Kind::restart))
       return InstanceState::draining;
+    const bool is_booting = reconciler::is_boot_awaited(instance, copy);
     if (!copy.takes_commands()) {
       if (find_booting_role(desired, instance, copy)) return InstanceState::booting;
       // Only a cloud instance's guest can show that its tunnel works.
       if (!needs_guest_commands(desired, instance) && copy.host != HostId{})
-        return InstanceState::running;
+        return is_booting ? InstanceState::booting : InstanceState::running;
       return copy.readiness == Readiness::unresponsive ? InstanceState::unknown
                                                        : InstanceState::booting;
     }
@@ -504,8 +533,12 @@ class Reporter {
       return InstanceState::draining;
     bool started = copy.network_digest == wanted.network_digest;
     if (!started && copy.configure.count >= failures_before_failed) return InstanceState::failed;
-    // A VM without scripts is ready whether or not its guest is configured.
-    if (!needs_guest_commands(desired, instance)) return InstanceState::running;
+    const bool is_first_setup = copy.network_digest.empty();
+    if (is_booting && is_first_setup) return InstanceState::booting;
+    started = started && !is_booting;
+    // A VM without scripts stays ready while its guest learns of other members.
+    if (!needs_guest_commands(desired, instance))
+      return is_first_setup || is_booting ? InstanceState::configuring : InstanceState::running;
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(instance.roles[i]);
       if (is_started(role, copy, wanted.start_digests[i])) continue;
@@ -649,7 +682,8 @@ class Reporter {
     std::size_t serving = 0, stopped = 0, wrong = 0, unknown = 0, unfinished = 0, impaired = 0;
     for (const InstanceStatus& instance : status.instances) {
       if (lacks_replica(instance) || cannot_grow(instance) ||
-          instance.state == InstanceState::rescue)
+          instance.state == InstanceState::rescue ||
+          instance.reason.code == ReasonCode::cloud_init_failed)
         ++impaired;
       const bool is_unchecked =
           instance.reason.code == ReasonCode::health_check_unknown && !is_faulty(instance);
@@ -697,7 +731,8 @@ class Reporter {
     for (const InstanceStatus& instance : status.instances) {
       const ReasonCode code = instance.reason.code;
       if (code == ReasonCode::none || code == ReasonCode::new_disk ||
-          code == ReasonCode::link_down || code == ReasonCode::stopped_by_user) {
+          code == ReasonCode::link_down || code == ReasonCode::stopped_by_user ||
+          code == ReasonCode::guest_unobserved) {
         continue;
       }
       if (instance.state == InstanceState::unknown || is_faulty(instance)) return code;

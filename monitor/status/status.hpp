@@ -80,7 +80,7 @@ struct InstanceStatus {
   std::optional<StandbyStatus> standby{};  // Set if it is to run with a standby.
   bool is_overdue = false;  // The instance has missed its declared state too long (overdue.hpp).
   bool is_empty_after_failover = false;  // A failover would restart it on an empty disk.
-  // The instance is `running`, and its guest agent has yet to respond.
+  // The instance's VM runs, and its guest agent has yet to respond.
   bool is_guest_booting = false;
   std::optional<HostId> bound_to{};  // While it has no VM: the host that it needs for its disk.
   std::string rescue_cd{};           // The rescue CD that its VM runs from; usually empty.

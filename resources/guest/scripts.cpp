@@ -289,22 +289,6 @@ const Around& around(ScriptKind kind) {
   std::abort();
 }
 
-// Waits for cloud-init, which may still be installing packages and rewrites /etc/hosts at each
-// boot. After a timeout, the next attempt continues to wait.
-constexpr std::string_view cloud_init_part = R"sh(
-if ! command -v cloud-init >/dev/null; then
-  echo "cloud-init is not installed in this image; set \`guest_setup: agent\` in the manifest"
-  exit 1
-fi
-if [ ! -e /run/cloud-init/result.json ]; then
-  timeout 60 cloud-init status --wait >/dev/null
-  if [ $? = 124 ]; then
-    echo "cloud-init is still running"
-    exit 1
-  fi
-fi
-)sh";
-
 constexpr std::string_view hosts_part = R"sh(
 # Replaces a file atomically, except in a standby, which runs no role yet and must be quick.
 put() {
@@ -432,7 +416,7 @@ std::string configure_script(const Configure& configure,
   text += "resolv=" + shell_quote(resolv) + "\n";
   text += "digest=" + shell_quote(configure.digest) + "\n";
   if (configure.network == NetworkBy::cloud_init)
-    text.append(cloud_init_part).append(check_addresses_snippet(interfaces));
+    text += await_cloud_init_snippet() + check_addresses_snippet(interfaces);
   if (!disks.volumes.empty()) {
     // The script of an earlier agent may still be copying files to a volume.
     text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
@@ -565,7 +549,8 @@ std::string backup_script(const RoleName& role, const std::string& kind, const s
 
 std::string probe_script() {
   // The boot ID comes last, because long output is cut at the front and is void without the ID.
-  return first_line("probe", "", "") + R"sh(read -r boot </proc/sys/kernel/random/boot_id || exit 1
+  return first_line("probe", "", "") + probe_cloud_init_snippet() +
+         R"sh(read -r boot </proc/sys/kernel/random/boot_id || exit 1
 read -r up rest </proc/uptime
 for record in /var/lib/cierzo/members/*/*; do
   [ -f "$record" ] && read -r when digest who <"$record" || continue
@@ -674,6 +659,7 @@ ProbeResult read_probe(std::string_view printed) {
       read_output(line, result);
       continue;
     }
+    if (read_cloud_init_line(line, result.cloud_init)) continue;
     std::istringstream in(line);
     const std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
     if (!words.empty()) read_fact(words, result);

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resources/guest/cloud_init_result.hpp"
 #include "resources/guest/command.hpp"
 #include "resources/guest/volumes.hpp"
 #include "resources/model/cluster_state.hpp"
@@ -89,6 +90,7 @@ struct ProbeResult {
   std::vector<Joined> joined;           // Ordered by role and name, without failures.
   Duration up{};                        // The guest's uptime.
   bool was_standby = false;             // The guest was prepared as a standby in this boot.
+  CloudInitResult cloud_init;
 };
 [[nodiscard]] ProbeResult read_probe(std::string_view printed);
 

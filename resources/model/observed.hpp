@@ -9,6 +9,7 @@
 
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/model/guest_boot.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/network/network.hpp"
 #include "resources/model/release.hpp"
@@ -183,6 +184,7 @@ struct Observed {
   bool had_io_error = false;
   bool lacks_hardware = false;  // The guest has not accepted the memory or vCPUs that were added.
   LostFiles lost_files{};
+  GuestBoot boot{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_in_rescue() const { return !spec.rescue_cd.empty(); }

@@ -59,6 +59,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::data_in_use, "data_in_use"},
     {ReasonCode::resize_blocked, "resize_blocked"},
     {ReasonCode::hardware_refused, "hardware_refused"},
+    {ReasonCode::cloud_init_failed, "cloud_init_failed"},
     {ReasonCode::circuit_breaker_open, "circuit_breaker_open"},
     {ReasonCode::mass_failure, "mass_failure"},
     {ReasonCode::boot_grace_period, "boot_grace_period"},
@@ -69,6 +70,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::outdated, "outdated"},
     {ReasonCode::new_disk, "new_disk"},
     {ReasonCode::link_down, "link_down"},
+    {ReasonCode::guest_unobserved, "guest_unobserved"},
     {ReasonCode::stopped_by_user, "stopped_by_user"},
     {ReasonCode::forced_off, "forced_off"},
 };

@@ -70,6 +70,7 @@ enum class ReasonCode {
   data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
   resize_blocked,  // The VM serves, but cannot get its new sizes.
   hardware_refused,  // The VM has got its new memory or vCPUs, but its guest does not use them.
+  cloud_init_failed,  // The guest runs, but lacks a part of its setup.
   circuit_breaker_open,
   // Mass-failure protection prevents the failover. (rule 19: mass-failure protection)
   mass_failure,
@@ -86,6 +87,7 @@ enum class ReasonCode {
   outdated,  // The VM's settings or its host differ from what is declared now.
   new_disk,
   link_down,  // The instance has `link: down`.
+  guest_unobserved,  // Nothing can show whether the guest has come up.
 
   stopped_by_user,  // A remark on an instance that `agentctl stop` has stopped by itself.
   forced_off,  // A remark on a stopped VM: its guest did not shut down in time.

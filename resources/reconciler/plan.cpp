@@ -30,6 +30,7 @@
 #include "resources/reconciler/steps/dependencies.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/garbage_collection.hpp"
+#include "resources/reconciler/steps/guest_boot.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 #include "resources/reconciler/steps/hung_guest.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
@@ -236,6 +237,7 @@ constexpr Step step_table[] = {
     {When::silent, [](Steps& x, auto& s) { return monitor_from_host(x.ctx, x.dependencies, s); }},
     {When::silent_on_host, with_context<report_hung_guest>},
     {When::silent, with_context<await_guest>},
+    {When::answering, with_context<await_cloud_init>},
     {When::answering, with_context<configure_network>},
     {When::answering, with_context<set_health_checks>},
     {When::answering, with_context<forget_failures>},
@@ -258,6 +260,7 @@ constexpr Step step_table[] = {
     {When::answering, with_context<retain_disk_left_on_host>},
     {When::running_on_host, with_context<report_original_autostart>},
     // An instance that needs nothing now reports the work that is still to come.
+    {When::silent_on_host, with_context<report_boot>},
     {When::running_on_host, with_context<report_evacuation>},
     {When::running_on_host, [](Steps& x, auto& s) { return report_growth(x.ctx, x.images, s); }},
     {When::running, [](Steps& x, auto& s) { return x.rollout.report_pending(s); }},

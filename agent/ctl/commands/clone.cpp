@@ -13,7 +13,6 @@ struct CloneOptions : WaitOptions {
   CloneOptions() {
     timeout = {};
     needs_replicas = false;  // The clone has succeeded even if no host can take its replica.
-    needs_guests = true;
   }
   std::string source, name, snapshot, first_address;
   std::vector<std::string> addresses;

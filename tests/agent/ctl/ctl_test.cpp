@@ -213,15 +213,45 @@ TEST_F(Ctl, ApplyPrintsTheRepairsThatHappenWhileItWaits) {
             "done in 0 s, after 2 repairs; see: agentctl events\n");
 }
 
-TEST(ProgressTest, AGuestIsAwaitedOnRequestButNotForever) {
+TEST(ProgressTest, AGuestThatCannotBeObservedIsReportedOnce) {
   api::StatusView view = cluster("running", "running", "running");
-  view.mutable_resources(0)->mutable_instances(0)->set_guest_booting(true);
-  Progress progress({{"mine", Ensure::running}}, true, /*needs_guests=*/true);
+  merge(*view.mutable_resources(0)->mutable_instances(0),
+        "reason: 'it cannot be seen' reason_code: 'guest_unobserved'");
+  Progress progress({{"mine", Ensure::running}});
   EXPECT_EQ(progress.update(view, {}),
-            std::vector<std::string>{"mine-one-1: waiting for the guest to boot"});
-  EXPECT_FALSE(progress.reached());
-  EXPECT_EQ(progress.update(view, convergence::guest_agent_timeout).size(), 1U);
+            std::vector<std::string>{"warning: mine-one-1: it cannot be seen"});
   EXPECT_TRUE(progress.reached());
+  EXPECT_TRUE(progress.update(view, {}).empty());
+  EXPECT_EQ(progress.warnings(), std::vector<std::string>{"mine-one-1: it cannot be seen"});
+}
+
+TEST(ProgressTest, ASlowBootIsExplainedEveryTwoMinutes) {
+  api::StatusView view = cluster("converging", "booting", "running");
+  merge(*view.mutable_resources(0)->mutable_instances(0),
+        "reason: 'its console ends with: GRUB' reason_code: 'guest_booting'");
+  Progress progress({{"mine", Ensure::running}});
+  std::vector<int> minutes;
+  for (int minute = 0; minute < 6; ++minute) {
+    for (const std::string& line : progress.update(view, std::chrono::minutes(minute))) {
+      if (line.ends_with("GRUB")) minutes.push_back(minute);
+    }
+  }
+  EXPECT_EQ(minutes, (std::vector{2, 4}));
+}
+
+TEST(ProgressTest, AFailedBootEndsTheWaitAlthoughOtherInstancesServe) {
+  for (const auto& [state, code] :
+       {std::pair{"running", "cloud_init_failed"}, {"booting", "guest_unresponsive"}}) {
+    api::StatusView view = cluster("degraded", state, "running");
+    merge(*view.mutable_resources(0)->mutable_instances(0),
+          std::string("reason: 'the cause' reason_code: '") + code + "'");
+    Progress progress({{"mine", Ensure::running}}, /*needs_replicas=*/false);
+    const std::vector lines{std::string("mine-one-1: ") + state + " on node1: the cause"};
+    EXPECT_EQ(progress.update(view, {}), lines);
+    EXPECT_TRUE(progress.update(view, convergence::failure_timeout).empty());
+    EXPECT_TRUE(progress.failed()) << code;
+    EXPECT_EQ(progress.open(), lines);
+  }
 }
 
 TEST(ProgressTest, ACloudErrorIsShownAlthoughTheStateStays) {

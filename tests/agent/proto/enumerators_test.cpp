@@ -104,6 +104,7 @@ TEST(Enumerators, every_enum_of_the_schemas_has_the_names_of_its_enumeration) {
       {"RunState", names_of<RunState>()},
       {"ScriptKind", names_of<ScriptKind>()},
       {"ScsiDisks", names_of<ScsiDisks>()},
+      {"BootStage", names_of<GuestBoot::Stage>()},
       {"SilencePhase", names_of<Silence::Phase>()},
       {"StandbyState", names_of<Standby::State>()},
       {"SyncMethod", names_of<SyncMethod>()},

@@ -563,6 +563,45 @@ TEST_P(Sandbox, a_guest_with_cloud_init_gets_only_its_hosts_file) {
   EXPECT_EQ(probe().network_digest, "n1");
 }
 
+TEST_P(Sandbox, a_failure_of_cloud_init_is_reported_until_it_is_removed) {
+  const Configure configure{{}, "", "", "web-server-1", "", "n1", NetworkBy::cloud_init};
+  const auto configure_guest = [&] {
+    return run("PATH=/run/bin:$PATH\n" + configure_script(configure, {}));
+  };
+  for (const char* name : {"run/bin", "run/cloud-init", "lib/cloud/instance"})
+    fs::create_directories(directory_ / name);
+  fs::create_symlink("/bin/true", directory_ / "run/bin/cloud-init");
+  write("run/cloud-init/status.json", "{}");
+  EXPECT_EQ(probe().cloud_init, CloudInitResult{CloudInitResult::State::running});
+  write("run/cloud-init/result.json", R"json({
+ "v1": {
+  "datasource": "DataSourceNoCloud [seed=/dev/vdb]",
+  "errors": [
+   "('packages', Error(\"Failed.\\nExit code: 100\"))",
+   "('scripts_user', RuntimeError('Runparts: 1 failures (runcmd)'))"
+  ]
+ }
+}
+)json");
+  ASSERT_EQ(configure_guest(), 0) << printed_;
+  const CloudInitResult failed{
+      .error =
+          "('packages', Error(\"Failed. Exit code: 100\")) | "
+          "('scripts_user', RuntimeError('Runparts: 1 failures (runcmd)'))"};
+  EXPECT_EQ(probe().cloud_init, failed);
+
+  const std::string result = read("run/cloud-init/result.json");
+  write("run/cloud-init/result.json", "{\n \"v1\": {\n  \"errors\": []\n }\n}\n");
+  set_boot("boot-2");
+  ASSERT_EQ(configure_guest(), 0) << printed_;
+  EXPECT_EQ(probe().cloud_init, failed) << "a reboot does not repeat the failed work";
+
+  write("run/cloud-init/result.json", result);
+  fs::remove(directory_ / "lib/cloud/instance/cierzo-failure");
+  ASSERT_EQ(configure_guest(), 0) << printed_;
+  EXPECT_EQ(probe().cloud_init, CloudInitResult{});
+}
+
 TEST_P(Sandbox, network_image_changes_nothing) {
   const Configure configure{{},   "10.77.1.11",    "", "web-server-1", "10.1 other\n",
                             "n1", NetworkBy::image};

@@ -645,6 +645,17 @@ class Scenario {
                                                      {"shutdown", Phase::shutdown}};
         copy.silence = {phases.at(value), 1, cluster_.now, cluster_.now};
         set_answers(copy, false);
+      } else if (name == "boot") {
+        using Stage = GuestBoot::Stage;
+        const std::map<std::string, Stage> stages = {{"up", Stage::up},
+                                                     {"silent", Stage::silent},
+                                                     {"cloud-init", Stage::cloud_init},
+                                                     {"unobserved", Stage::unobserved}};
+        copy.boot.stage = stages.at(value);
+      } else if (name == "console") {
+        copy.boot.console = value;
+      } else if (name == "cloud-init-error") {
+        copy.boot.cloud_init_error = value;
       } else if (name == "suspect") {
         copy.reachability = {value, "", true};
       } else if (name == "writes-wait") {
