@@ -1,6 +1,7 @@
 #include "resources/providers/libvirt/convergence.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace cierzo {
 namespace {
@@ -9,14 +10,42 @@ constexpr std::chrono::milliseconds downtime_min{300}, downtime_max{2000};
 // The downtime rises between these two. QEMU's steps are 20, 30 and so on, and then the third.
 constexpr int mild_throttle = 40, severe_throttle = 80, full_throttle = 99;
 // Passes are counted instead of seconds, so that neither a slow link nor a large VM fails.
-constexpr std::uint64_t slowest_passes_max = 10;
+constexpr int futile_passes_max = 10;
+// Samples miss the peak of a short pass, so several short passes count as one.
+constexpr int pass_samples_min = 5;
+
+// The margin of 1 % ends a migration whose backlog only approaches a level that is too high.
+bool has_shrunk(std::uint64_t from, std::uint64_t to) { return to < from - from / 100; }
 
 }  // namespace
 
-void Convergence::observe(int throttle_percent, std::uint64_t pass) {
-  throttle_percent_ = std::max(throttle_percent_, throttle_percent);
-  pass_ = std::max(pass_, pass);
-  if (throttle_percent_ >= full_throttle && !first_slowest_pass_) first_slowest_pass_ = pass_;
+void Convergence::observe(const Sample& sample) {
+  throttle_percent_ = std::max(throttle_percent_, sample.throttle_percent);
+  if (sample.throttle_percent < full_throttle || cannot_converge()) return;
+  const Sample last = std::exchange(last_, sample).value_or(sample);
+  const auto excess = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
+  // A page of zeros leaves the backlog, but adds almost nothing to the sent bytes.
+  pass_.copied_bytes += std::max(excess(sample.sent_bytes, last.sent_bytes),
+                                 excess(last.remaining_bytes, sample.remaining_bytes));
+  if (sample.syncs != last.syncs && pass_.samples >= pass_samples_min &&
+      pass_.copied_bytes >= pass_.peak_bytes) {
+    finish_pass();
+  }
+  pass_.peak_bytes = std::max(pass_.peak_bytes, sample.remaining_bytes);
+  ++pass_.samples;
+}
+
+// A backlog that shrinks from above its lowest peak, as after a burst of writes or a congested
+// link, neither counts against the migration nor clears the count.
+void Convergence::finish_pass() {
+  const std::uint64_t peak = std::exchange(pass_, {}).peak_bytes;
+  if (!lowest_peak_ || has_shrunk(*lowest_peak_, peak)) {
+    lowest_peak_ = peak;
+    futile_passes_ = 0;
+  } else if (!has_shrunk(previous_peak_, peak)) {
+    ++futile_passes_;
+  }
+  previous_peak_ = peak;
 }
 
 std::chrono::milliseconds Convergence::downtime() const {
@@ -24,8 +53,6 @@ std::chrono::milliseconds Convergence::downtime() const {
   return downtime_min + (downtime_max - downtime_min) * excess / (severe_throttle - mild_throttle);
 }
 
-bool Convergence::cannot_converge() const {
-  return first_slowest_pass_ && pass_ - *first_slowest_pass_ >= slowest_passes_max;
-}
+bool Convergence::cannot_converge() const { return futile_passes_ >= futile_passes_max; }
 
 }  // namespace cierzo

@@ -1,5 +1,9 @@
 // Decides how a live migration treats a guest that changes its memory faster than it is copied.
 // QEMU slows such a guest down in steps, and would go on forever at the last one. Pure.
+//
+// At that step, a migration converges if its backlog shrinks from pass to pass. The backlog falls
+// while QEMU sends, and jumps up at each sync of the dirty bitmap, so only its peaks are compared.
+// A sync need not end a pass (pitfall L42: syncs within a pass), so passes are measured in bytes.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -10,8 +14,15 @@ namespace cierzo {
 // One object serves one migration.
 class Convergence {
  public:
-  // Takes the share of CPU time that QEMU withholds, and its count of passes over the memory.
-  void observe(int throttle_percent, std::uint64_t pass);
+  // QEMU's figures about the guest's memory. All are 0 if libvirt has none.
+  struct Sample {
+    int throttle_percent = 0;  // The share of CPU time that QEMU withholds.
+    std::uint64_t syncs = 0;
+    std::uint64_t sent_bytes = 0, remaining_bytes = 0;
+  };
+
+  // Call it about once a second.
+  void observe(const Sample& sample);
 
   // The longest pause at the switchover. QEMU switches once the rest of the copy fits into it.
   [[nodiscard]] std::chrono::milliseconds downtime() const;
@@ -19,9 +30,19 @@ class Convergence {
   [[nodiscard]] bool cannot_converge() const;
 
  private:
+  struct Pass {
+    std::uint64_t peak_bytes = 0, copied_bytes = 0;
+    int samples = 0;
+  };
+  void finish_pass();
+
   int throttle_percent_ = 0;
-  std::uint64_t pass_ = 0;
-  std::optional<std::uint64_t> first_slowest_pass_;
+  // The other members cover only the time at full throttle.
+  std::optional<Sample> last_;
+  Pass pass_;
+  std::optional<std::uint64_t> lowest_peak_;
+  std::uint64_t previous_peak_ = 0;
+  int futile_passes_ = 0;  // Those since the lowest peak that did not shrink the backlog.
 };
 
 }  // namespace cierzo

@@ -108,8 +108,8 @@ void set_downtime(virDomainPtr domain, const Convergence& convergence) {
 
 // A figure that libvirt does not have is 0.
 struct MigrationFigures {
-  unsigned long long bytes = 0, done = 0, pass = 0;
-  int throttle_percent = 0;
+  unsigned long long bytes = 0, done = 0;
+  Convergence::Sample memory;
 };
 
 MigrationFigures read_migration_figures(virDomainPtr domain) {
@@ -117,10 +117,18 @@ MigrationFigures read_migration_figures(virDomainPtr domain) {
   virTypedParameterPtr list = nullptr;
   int type = 0, count = 0;
   if (virDomainGetJobStats(domain, &type, &list, &count, 0) != 0) return job;
-  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_DATA_TOTAL, &job.bytes);
-  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_DATA_PROCESSED, &job.done);
-  virTypedParamsGetULLong(list, count, VIR_DOMAIN_JOB_MEMORY_ITERATION, &job.pass);
-  virTypedParamsGetInt(list, count, VIR_DOMAIN_JOB_AUTO_CONVERGE_THROTTLE, &job.throttle_percent);
+  const auto figure = [&](const char* name) {
+    unsigned long long value = 0;
+    virTypedParamsGetULLong(list, count, name, &value);
+    return value;
+  };
+  job.bytes = figure(VIR_DOMAIN_JOB_DATA_TOTAL);
+  job.done = figure(VIR_DOMAIN_JOB_DATA_PROCESSED);
+  job.memory.syncs = figure(VIR_DOMAIN_JOB_MEMORY_ITERATION);
+  job.memory.sent_bytes = figure(VIR_DOMAIN_JOB_MEMORY_PROCESSED);
+  job.memory.remaining_bytes = figure(VIR_DOMAIN_JOB_MEMORY_REMAINING);
+  virTypedParamsGetInt(list, count, VIR_DOMAIN_JOB_AUTO_CONVERGE_THROTTLE,
+                       &job.memory.throttle_percent);
   virTypedParamsFree(list, count);
   return job;
 }
@@ -283,12 +291,12 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     const bool hangs = monitor_hangs(domain, monitor_wait_ms);
     if (!hangs) job = read_migration_figures(domain.get());
     holds_vm = hangs || run_state(domain) == RunState::paused;
-    if (holds_vm || job.throttle_percent == 0) return;
+    if (holds_vm || job.memory.throttle_percent == 0) return;
     set_downtime(domain.get(), convergence);
     if (convergence.cannot_converge()) virDomainAbortJob(domain.get());
   });
   run_lock.lock();
-  run->convergence.observe(job.throttle_percent, job.pass);
+  run->convergence.observe(job.memory);
   // The planned pause lasts as long as the copy advances.
   const bool is_planned = !run->is_live && job.done > run->progress.done;
   run->progress.holds_vm = holds_vm && !is_planned;
