@@ -207,7 +207,8 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
   if (!disk.path.empty() && !disk.is_replicated) {
     const std::string target = disk_target(xml.get(), disk.path);
     if (target.empty()) refuse("the VM does not use the disk " + disk.path);
-    flags |= VIR_MIGRATE_NON_SHARED_INC;
+    // A copy in the background never catches up with a guest that writes faster than the link.
+    flags |= VIR_MIGRATE_NON_SHARED_INC | VIR_MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
     for (const auto& [volume, settings] : migrating.metadata->volumes) {
       const std::string device = volume_target(xml.get(), volume, settings);

@@ -7,6 +7,7 @@ import contextlib
 import re
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -25,6 +26,7 @@ yes {MARKER} | head -c 1048576 >block; for i in $(seq 16); do cat block; done >f
 # The link needs 0.7 s for the memory that this dirties, and a VM may pause for only 0.3 s.
 DIRTY = "touch /fill/busy; /sbin/dirtier /fill/busy {seconds} >/fill/verdict 2>&1 </dev/null &"
 VERDICT = "rm /fill/busy; until [ -s /fill/verdict ]; do sleep 0.1; done; cat /fill/verdict"
+WRITE_16_MIB = "dd if=/fill/file of=/dev/vdb bs=1M oflag=direct"
 ALL_PROTOCOLS = 3  # ETH_P_ALL
 
 
@@ -103,6 +105,18 @@ def test_a_guest_that_dirties_memory_faster_than_the_link_still_moves(cluster, v
     assert vm.shell(VERDICT).strip() == "intact"
     print(seen)
     assert seen["Auto converge throttle"] > 20  # QEMU's first step.
+
+
+def test_a_guest_that_writes_its_local_disk_faster_than_the_link_still_moves(cluster, vm, target):
+    began = time.monotonic()
+    vm.shell(f"for i in $(seq 10); do {WRITE_16_MIB} || exit; done")
+    assert (160 << 20) / (time.monotonic() - began) > 1.5 * LINK_BYTES_PER_SECOND
+    vm.shell(f"touch /fill/busy; rm -f /fill/verdict; (while [ -e /fill/busy ] && {WRITE_16_MIB}; "
+             "do :; done; [ ! -e /fill/busy ] && cmp -n 16777216 /fill/file /dev/vdb; "
+             "echo $? >/fill/verdict) </dev/null >/dev/null 2>&1 &")
+    with migration(cluster, vm, target) as command:
+        command.wait()
+    assert vm.shell(VERDICT) == "0"
 
 
 def test_an_emulated_guest_loses_no_write_to_its_memory(cluster, vm, target):
