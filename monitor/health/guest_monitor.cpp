@@ -34,10 +34,11 @@ constexpr int refused_probes_max = 3;
 constexpr Backoff refused_probe_backoff{2s, 30s};
 // The grace period of a guest that had booted before it was paused or came to this process.
 constexpr Duration booted_grace = 20s;
-// A guest agent answers nothing while it flushes the file systems for a backup.
+// A guest agent answers nothing while it flushes the file systems for another program's backup.
 constexpr Duration agent_flush_limit = 35s;
 // A guest whose service still works this long after its agent has ended is not shutting down.
 constexpr Duration shutdown_ruled_out_after = 10s;
+constexpr Duration thaw_poll = 100ms;
 constexpr Duration host_turn_every = 1s;  // At least, so that a role that has started is noticed.
 
 GuestProgress failed(Outcome outcome) {
@@ -110,6 +111,7 @@ void GuestMonitor::schedule_next_step(Duration delay) {
 // Performs the next step of the cycle: ping, probe, health checks.
 void GuestMonitor::run_next_step() {
   if (stopped_ || asking_) return;
+  if (is_freezing()) return schedule_next_step(thaw_poll);
   const Time now = executor_.now();
   if (!answers_) return ping();
   if (commands_ > 0) return;  // The last command to end schedules the next turn.
@@ -313,7 +315,7 @@ void GuestMonitor::handle_host_check_result(const RoleCheck& check, Checks::Resu
 // Returns why the guest agent suggests that a service is down on purpose, or an empty string. A
 // guest that hangs meanwhile is reset for its silence (hang_detector.hpp).
 std::string GuestMonitor::explain_intended_downtime(const RoleCheck& check) const {
-  if (is_frozen_) return "the file systems of the guest are frozen";
+  if (is_frozen_ || is_freezing()) return "the file systems of the guest are frozen";
   if (readiness() != Readiness::unresponsive || outlives_agent_) return {};
   const Duration limit = agent_has_ended_ ? check.timeouts.shutdown : agent_flush_limit;
   if (executor_.now() - answers_since_ >= limit) return {};
@@ -399,7 +401,17 @@ Strand GuestMonitor::strand(bool is_action) const {
 }
 
 void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestProgress)> done,
-                                 bool is_action) {
+                                 bool is_action, Duration waited) {
+  // An action waits for the whole freeze, because its failure would count against the guest.
+  const bool may_wait = is_action || waited < command.timeout;
+  const auto start_later = [self = shared_from_this(), is_action, waited](
+                               GuestCommand later, std::function<void(GuestProgress)> then) {
+    self->executor_.after(thaw_poll, [=, later = std::move(later), then = std::move(then)] {
+      if (self->stopped_) return then(no_answer("the VM no longer exists"));
+      self->start_command(later, then, is_action, waited + thaw_poll);
+    });
+  };
+  if (may_wait && is_freezing()) return start_later(std::move(command), std::move(done));
   struct Started {
     Outcome outcome;
     GuestHandle handle;
@@ -412,14 +424,16 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
   asking.pause = value_or(usual_, command.log, poll_first);
   offload<Started>(
       executor_, strand(is_action), call_deadline,
-      [&channel = channel_, name = name_, command = std::move(command)] {
+      [&channel = channel_, name = name_, command] {
         Started started;
         started.outcome = channel.start_command(name, command, started.handle);
         return started;
       },
-      [self = shared_from_this(), asking = std::move(asking),
-       done = std::move(done)](std::optional<Started> started) mutable {
+      [self = shared_from_this(), asking = std::move(asking), done = std::move(done), command,
+       may_wait, start_later](std::optional<Started> started) mutable {
         if (!started) return done(no_answer("the guest did not accept the command in time"));
+        if (may_wait && started->outcome.kind == FailureKind::frozen)
+          return start_later(std::move(command), std::move(done));
         if (!started->outcome.ok()) return done(failed(started->outcome));
         asking.handle = std::move(started->handle);
         self->poll(std::move(asking), std::move(done));
@@ -431,6 +445,7 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
   executor_.after(pause, [self = shared_from_this(), asking = std::move(asking),
                           done = std::move(done)]() mutable {
     if (self->stopped_) return done(no_answer("the VM no longer exists"));
+    if (self->is_freezing()) return self->poll_after_freeze(std::move(asking), std::move(done));
     const GuestHandle handle = asking.handle;
     offload<GuestProgress>(
         self->executor_, self->strand(asking.is_action), call_deadline,
@@ -438,6 +453,11 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           return channel.command_progress(name, handle);
         },
         [self, asking, done](std::optional<GuestProgress> progress) mutable {
+          const bool has_failed = !progress || !progress->outcome.ok();
+          if ((has_failed && self->is_freezing()) ||
+              (progress && progress->outcome.kind == FailureKind::frozen)) {
+            return self->poll_after_freeze(std::move(asking), std::move(done));
+          }
           if (!progress) return done(no_answer("the guest stopped responding"));
           const Time now = self->executor_.now();
           if (progress->finished) {
@@ -455,6 +475,13 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
           self->poll(std::move(asking), std::move(done));
         });
   });
+}
+
+void GuestMonitor::poll_after_freeze(Asking asking, std::function<void(GuestProgress)> done) {
+  ++changes_;  // A health check that the freeze has held up proves nothing.
+  asking.pause = thaw_poll;
+  asking.give_up = std::max(asking.give_up, executor_.now() + poll_grace);
+  poll(std::move(asking), std::move(done));
 }
 
 // Adapts the delay of the first poll. If the command had already ended, the next poll comes a

@@ -78,7 +78,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   // Returns when agent_answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
   // True when the guest refuses commands, because it is frozen or rejects the login.
-  [[nodiscard]] bool refuses_commands() const { return !error_.empty(); }
+  [[nodiscard]] bool refuses_commands() const { return !error_.empty() || is_freezing(); }
   // Returns when the last request that the guest answered was sent.
   [[nodiscard]] std::optional<Time> last_answer() const { return last_answer_; }
   // True while the guest has not yet answered in this boot, for at most `usual_boot_time`.
@@ -130,8 +130,11 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   };
   [[nodiscard]] Strand strand(bool is_action) const;
   void start_command(GuestCommand command, std::function<void(GuestProgress)> done,
-                     bool is_action = false);
+                     bool is_action = false, Duration waited = {});
   void poll(Asking asking, std::function<void(GuestProgress)> done);
+  void poll_after_freeze(Asking asking, std::function<void(GuestProgress)> done);
+  // While this host freezes or thaws the guest, its commands wait and its last results stand.
+  [[nodiscard]] bool is_freezing() const { return channel_.is_freezing(name_); }
   void adapt_first_poll_delay(const std::string& log, Duration took, bool at_first_question);
   void set_guest_answers(bool answers);
   [[nodiscard]] std::set<RoleName> configured_roles() const;

@@ -25,6 +25,9 @@ class GuestChannel {
                                                        const GuestHandle& handle) = 0;
   // Sets the guest's clock, which stands still during a pause, to the host's time.
   [[nodiscard]] virtual Outcome set_clock(const InstanceName& name) = 0;
+  // True from the beginning of a freeze by this host until the end of its thaw, which can take
+  // minutes. The guest runs no commands meanwhile, and its services may stall. It does not block.
+  [[nodiscard]] virtual bool is_freezing(const InstanceName& /*name*/) const { return false; }
 };
 
 }  // namespace cierzo

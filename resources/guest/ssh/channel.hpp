@@ -24,6 +24,9 @@ class SshChannel : public GuestChannel {
                         GuestHandle& handle) override;
   GuestProgress command_progress(const InstanceName& name, const GuestHandle& handle) override;
   Outcome set_clock(const InstanceName& name) override;
+  [[nodiscard]] bool is_freezing(const InstanceName& name) const override {
+    return others_.is_freezing(name);
+  }
 
  private:
   std::string require_uuid(const InstanceName& name) const;
