@@ -146,7 +146,10 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& sockets
       [driver = driver_, name, incarnation = move.order.incarnation, sockets, there] {
         return driver->migrate(name, incarnation, sockets, there);
       },
-      [this, name](std::optional<Outcome> outcome) {
+      [this, name, sockets, there](std::optional<Outcome> outcome) {
+        // A slow freeze must not use up the attempts, after which the VM would be restarted.
+        if (outcome && outcome->kind == FailureKind::frozen)
+          return run_after(name, ask_every, [=, this] { migrate(name, sockets, there); });
         // After a timeout the migration may have begun, so its progress is polled.
         if (outcome && !outcome->ok()) return finish_outgoing(name, *outcome);
         Outgoing& begun = outgoing_.at(name);

@@ -612,6 +612,7 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
       hypervisor_.throw_last_libvirt_error(found.connection, "shutting down " + name.value);
     }
     // A guest that ignores the power button may still obey its guest channel.
+    if (hypervisor_.frozen_guests.is_freezing(name)) return;
     if (!ssh_.has(name)) return libvirt::request_power_off(found);
     ssh_.request_power_off(name, found.name.uuid);
   });
@@ -730,6 +731,7 @@ void LibvirtCompute::press_wake_key(const InstanceName& name) {
 std::optional<ClaimedAddresses> LibvirtCompute::read_guest_addresses(const InstanceName& name) {
   std::optional<ClaimedAddresses> found;
   (void)guarded([&] {
+    hypervisor_.frozen_guests.require_no_freeze(name);
     if (const auto domain = hypervisor_.find_guest(name)) found = list_guest_addresses(*domain);
   });
   return found;

@@ -353,6 +353,7 @@ Outcome LibvirtMigration::disk_size(const InstanceName& name, std::uint64_t& byt
 Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& incarnation,
                                   const MigrationSockets& sockets, const std::string& destination) {
   return guarded([&] {
+    hypervisor_.frozen_guests.require_no_freeze(name);
     auto found = hypervisor_.must_find(name, incarnation);
     if (virDomainSnapshotNum(found.handle.get(), 0) > 0) {
       refuse(

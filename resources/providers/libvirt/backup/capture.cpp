@@ -31,16 +31,33 @@ constexpr auto busy_guest_limit = std::chrono::seconds(10);  // A busy guest mis
 constexpr auto watchdog_start_limit = std::chrono::seconds(90);
 // How long a `post_backup` that cannot be run holds up a migration.
 constexpr auto post_backup_wait_limit = std::chrono::minutes(2);
+constexpr auto slow_freeze_shown_after = std::chrono::seconds(2);
+// A guest is recorded as left frozen within this time after `freeze_limit`.
+constexpr auto freeze_verdict_time = std::chrono::minutes(1);
 
-// Reads the states of a capture. Its input ends only if the agent dies. The arguments are libvirt's
-// URI, the VM's UUID and the scratch files.
+// Reads the states of a capture. Its input ends if the agent dies, or leaves a thaw to it. The
+// arguments are libvirt's URI, the VM's UUID, the marker and the scratch files. It waits for a busy
+// guest until the VM ends, or an agent has dealt with the marker.
 constexpr const char* watchdog_script = R"sh(echo ready
 state=
 while read -r line; do state=$line; done
-[ "$state" != frozen ] || virsh -c "$1" domfsthaw "$2"
-[ -z "$state" ] || virsh -c "$1" domjobabort "$2"
-shift 2
+exec >/dev/null 2>&1
+uri=$1 vm=$2 marker=$3
+shift 3
+thaw() {
+  written=$(stat -c %y "$marker") || return
+  while [ "$(stat -c %y "$marker")" = "$written" ] && virsh -c "$uri" domid "$vm"; do
+    case $(virsh -c "$uri" qemu-agent-command "$vm" '{"execute":"guest-fsfreeze-status"}') in
+      *frozen*) virsh -c "$uri" domfsthaw "$vm" && return ;;
+      *thawed*) return ;;
+    esac
+    sleep 1
+  done
+}
+case $state in frozen | thawing) thaw & ;; esac
+case $state in frozen | copying) virsh -c "$uri" domjobabort "$vm" ;; esac
 rm -f -- "$@"
+wait
 )sh";
 
 std::string script_error(const GuestCommand& command, const GuestProgress& end) {
@@ -124,7 +141,8 @@ class Capturer::Capture final : public DiskCapture {
   }
   ~Capture() override {
     readers_.clear();
-    (void)guarded([&] { owner_.undo(name_); });  // Otherwise recover() tries again.
+    const bool is_undone = guarded([&] { owner_.undo(name_); }).ok();  // Or recover() tries again.
+    if (!is_undone && marker_.thaw && watchdog_) leave_thaw_to_watchdog();
     watchdog_.reset();
     hypervisor_.block_jobs.unregister_backup(name_);
     for (const std::string& file : scratch_files_) (void)guarded([&] { remove_file(file); });
@@ -169,10 +187,7 @@ class Capturer::Capture final : public DiskCapture {
   }
 
   void check() override {
-    control_.check();
-    if (!marker_.uuid.empty() &&
-        hypervisor_.processes.state({name_.value, marker_.uuid, marker_.id}) == ProcessState::dead)
-      refuse(name_.value + " stopped during the " + what_);
+    check_vm();
     require_free_space(directory_);
   }
 
@@ -190,6 +205,18 @@ class Capturer::Capture final : public DiskCapture {
   }
 
  private:
+  struct ReleaseSlot {
+    void operator()(std::counting_semaphore<>* slots) const { slots->release(); }
+  };
+
+  // Throws if the task is canceled or the VM has ended.
+  void check_vm() {
+    control_.check();
+    if (!marker_.uuid.empty() &&
+        hypervisor_.processes.state({name_.value, marker_.uuid, marker_.id}) == ProcessState::dead)
+      refuse(name_.value + " stopped during the " + what_);
+  }
+
   // Undoes an earlier capture first. With `running`, it refuses if there is no VM.
   std::optional<DomainFound> find_vm(bool running) {
     owner_.undo(name_);
@@ -233,29 +260,24 @@ class Capturer::Capture final : public DiskCapture {
     if (answers) marker_.scripts = scripts.after;
     marker_.write(owner_.marker_path(name_));
     for (const GuestCommand& script : scripts.before) run_script(script);
+    if (can_freeze) take_freeze_slot();
     control_.check();
     // libvirt would wait 30 s for the other job, with the guest frozen.
     if (virDomainJobInfo other{}; virDomainGetJobInfo(domain.handle.get(), &other) != 0 ||
                                   other.type != VIR_DOMAIN_JOB_NONE) {
       refuse(name_.value + " is being migrated, or has another job of libvirt");
     }
-    if (can_freeze) {
-      hypervisor_.frozen_guests.note_freeze(name_);
-      marker_.thaw = true;
-      marker_.write(owner_.marker_path(name_));
-    }
-    send_to_watchdog(marker_.thaw ? "frozen\n" : "copying\n");
-    const std::string why_not = stayed_frozen  ? "its guest has stayed frozen before"
-                                : !answers     ? "its guest does not respond"
-                                : marker_.thaw ? freeze_guest(domain)
-                                               : "it has no QEMU guest agent";
-    // After a failure the freeze may still be in progress, so the guest is thawed before the
-    // capture.
-    frozen = why_not.empty();
-    if (!frozen) thaw(domain);
+    send_to_watchdog("copying\n");
+    std::string why_not = stayed_frozen ? "its guest has stayed frozen before"
+                          : !answers    ? "its guest does not respond"
+                                        : "it has no QEMU guest agent";
+    if (can_freeze) why_not = freeze(domain);
+    // A failed freeze may have had some effect, so the guest is thawed before the capture.
+    if (!why_not.empty()) (void)thaw(domain);
     control_.check();
     work();
-    thaw(domain);
+    if (why_not.empty()) why_not = thaw(domain);
+    frozen = why_not.empty();
     control_.check();
     if (!frozen && scripts.freeze) {
       control_.warn("the file systems of " + name_.value + " were not frozen (" + why_not +
@@ -278,9 +300,10 @@ class Capturer::Capture final : public DiskCapture {
     // systemd-run may expand variables in arguments, so the script is a file.
     const std::string file = directory_ + "/watchdog";
     write_whole_file(file, watchdog_script);
-    words.insert(words.end(), {"sh", file, owner_.config_.uri, marker_.uuid});
+    words.insert(words.end(),
+                 {"sh", file, owner_.config_.uri, marker_.uuid, owner_.marker_path(name_)});
     words.append_range(scratch_files_);
-    watchdog_.emplace(words);
+    watchdog_ = std::make_unique<Child>(words);
     const auto until = std::chrono::steady_clock::now() + watchdog_start_limit;
     std::array<char, 16> ready{};
     for (std::optional<std::size_t> count = 0; count.value_or(0) == 0;
@@ -351,18 +374,70 @@ class Capturer::Capture final : public DiskCapture {
     return backup_job_xml(targets, socket, directory_);
   }
 
-  void thaw(const DomainFound& domain) {
-    if (!marker_.thaw) return;
-    if (!thaw_guest(domain)) {
-      // The status shows this error until the next backup, so it must not advise a reset.
-      refuse("the guest of " + name_.value +
-             " does not respond to a thaw. To see whether it is still frozen, run: agentctl "
-             "describe " +
-             name_.value);
-    }
+  // Waits until fewer guests of this host are being frozen.
+  void take_freeze_slot() {
+    while (!owner_.freeze_slots_.try_acquire_for(10 * guest_command_poll)) check_vm();
+    freeze_slot_.reset(&owner_.freeze_slots_);
+  }
+
+  // Calls Freezer::freeze() or thaw(), and shows a long wait as the step of the task.
+  std::string await_freezer(decltype(&Freezer::freeze) call, const DomainFound& domain,
+                            const std::string& verb) {
+    const TaskControl::Progress before = control_.progress();
+    const auto shown_from = std::chrono::steady_clock::now() + slow_freeze_shown_after;
+    (void)owner_.allow_remaining_freeze_time(name_);
+    std::string error = (owner_.freezer_.*call)(domain, [&] {
+      check_vm();
+      if (hypervisor_.frozen_guests.has_rebooted_since_freeze(name_))
+        refuse(name_.value + " rebooted during the " + what_);
+      if (owner_.allow_remaining_freeze_time(name_) <= Duration::zero()) refuse_unanswered(verb);
+      if (std::chrono::steady_clock::now() > shown_from)
+        control_.begin_step("waiting for the guest of " + name_.value + " to " + verb);
+    });
+    control_.begin_step(before.step, before.bytes);
+    control_.set_done(before.done);
+    return error;
+  }
+
+  // The status shows this error until the next backup, so it must not advise a reset.
+  [[noreturn]] void refuse_unanswered(const std::string& verb) const {
+    refuse("the guest of " + name_.value + " does not respond to a " + verb +
+           ". To see whether it is still frozen, run: agentctl describe " + name_.value);
+  }
+
+  // Returns why the guest is not frozen, or an empty string.
+  std::string freeze(const DomainFound& domain) {
+    hypervisor_.frozen_guests.note_freeze(name_);
+    marker_.thaw = true;
+    marker_.write(owner_.marker_path(name_));
+    send_to_watchdog("frozen\n");
+    return await_freezer(&Freezer::freeze, domain, "freeze");
+  }
+
+  // Returns why the freeze may not have lasted until now, or an empty string.
+  std::string thaw(const DomainFound& domain) {
+    if (!marker_.thaw) return {};
+    std::error_code ignored;  // The thaw then has only the rest of the freeze's time.
+    std::filesystem::last_write_time(owner_.marker_path(name_),
+                                     std::filesystem::file_time_type::clock::now(), ignored);
+    std::string error = await_freezer(&Freezer::thaw, domain, "thaw");
+    if (!error.empty() && !owner_.freezer_.try_thaw(domain)) refuse_unanswered("thaw");
+    hypervisor_.frozen_guests.note_thaw(name_);
+    freeze_slot_.reset();
     send_to_watchdog("copying\n");
     marker_.thaw = false;
     marker_.write(owner_.marker_path(name_));
+    return error;
+  }
+
+  // A busy guest may freeze or thaw only after this agent was stopped.
+  void leave_thaw_to_watchdog() {
+    send_to_watchdog("thawing\n");
+    watchdog_->close_input();
+    std::thread([watchdog = std::shared_ptr<Child>(std::move(watchdog_))] {
+      while (!watchdog->wait(freeze_limit)) {
+      }
+    }).detach();
   }
 
   void send_to_watchdog(std::string_view state) { (void)watchdog_->write(state); }
@@ -377,7 +452,8 @@ class Capturer::Capture final : public DiskCapture {
   ChangeTracking tracking_;
   std::map<std::string, std::unique_ptr<CapturedDiskReader>> readers_;  // By volume.
   std::vector<std::string> scratch_files_;
-  std::optional<Child> watchdog_;
+  std::unique_ptr<Child> watchdog_;
+  std::unique_ptr<std::counting_semaphore<>, ReleaseSlot> freeze_slot_;
 };
 
 Capturer::Capturer(const LibvirtConfig& config, Hypervisor& hypervisor,
@@ -433,9 +509,12 @@ void Capturer::undo(const InstanceName& name) {
   if (domain && domain->name.uuid == marker.uuid && domain->name.id == marker.id) {
     // A thaw writes to the disks, which may need the space of the job, so neither waits for the
     // other.
-    const bool thawed = !marker.thaw || thaw_guest(*domain);
+    if (marker.thaw) (void)allow_remaining_freeze_time(name);
+    const bool thawed = !marker.thaw || freezer_.try_thaw(*domain);
     const bool ended = BlockJobs::end_backup(domain->handle.get());
-    if ((!thawed && !thaw_or_record(*domain)) || !ended)
+    const bool is_settled = thawed || thaw_or_record(*domain);
+    if (is_settled) hypervisor_.frozen_guests.note_thaw(name);
+    if (!is_settled || !ended)
       refuse("an earlier backup of " + name.value + " could not be ended yet");
     if (std::exchange(marker.thaw, false) && !marker.scripts.empty()) marker.write(path);
     for (const GuestCommand& script : marker.scripts) {
@@ -445,10 +524,23 @@ void Capturer::undo(const InstanceName& name) {
       if (!outcome.ok()) refuse(name.value + " has yet to run " + script.log + ": " + outcome.text);
     }
   }
+  hypervisor_.frozen_guests.note_thaw(name);
   remove_file(path);
 }
 
-// A guest is blamed only for the thaws that it misses while its VM runs and its storage works.
+Duration Capturer::allow_remaining_freeze_time(const InstanceName& name) {
+  std::error_code error;
+  const auto written = std::filesystem::last_write_time(marker_path(name), error);
+  if (error) return Duration::zero();
+  // The time in the file is in the future if the clock was set back.
+  const auto age = std::chrono::abs(std::filesystem::file_time_type::clock::now() - written);
+  const auto remaining = std::chrono::duration_cast<Duration>(freeze_limit - age);
+  hypervisor_.frozen_guests.allow_freeze_for(name, remaining + freeze_verdict_time);
+  return remaining;
+}
+
+// A guest is blamed only for the thaws that it misses while its VM runs and its storage works, and
+// only once its agent has ended or has used up its time.
 bool Capturer::thaw_or_record(const DomainFound& domain) {
   const InstanceName name{domain.name.domain};
   std::optional<std::chrono::steady_clock::time_point> until;
@@ -456,6 +548,8 @@ bool Capturer::thaw_or_record(const DomainFound& domain) {
   while (!hypervisor_.frozen_guests.has_rebooted_since_freeze(name) &&
          !hypervisor_.frozen_guests.find(domain.name)) {
     if (run_state(domain.handle) != RunState::running) return false;
+    if (allow_remaining_freeze_time(name) > Duration::zero() && is_guest_agent_connected(domain))
+      return false;
     const auto writes =
         read_guest_activity(hypervisor_, name).value_or(GuestActivity{}).disk_writes;
     if (!writes) return false;
@@ -469,7 +563,7 @@ bool Capturer::thaw_or_record(const DomainFound& domain) {
       hypervisor_.events->emit(VmEvent::What::left_frozen_changed, name.value);
       break;
     }
-    if (thaw_guest(domain)) break;
+    if (freezer_.try_thaw(domain)) break;
     std::this_thread::sleep_for(10 * guest_command_poll);  // A missing guest agent fails at once.
   }
   return true;
@@ -477,7 +571,7 @@ bool Capturer::thaw_or_record(const DomainFound& domain) {
 
 void Capturer::thaw_recorded_guest(const InstanceName& name) {
   const auto domain = hypervisor_.find(name);
-  if (domain && hypervisor_.frozen_guests.find(domain->name) && !thaw_guest(*domain)) return;
+  if (domain && hypervisor_.frozen_guests.find(domain->name) && !freezer_.try_thaw(*domain)) return;
   hypervisor_.frozen_guests.remove(name);
   hypervisor_.events->emit(VmEvent::What::left_frozen_changed, name.value);
 }

@@ -13,6 +13,29 @@ void FrozenGuests::note_freeze(const InstanceName& name) {
   rebooted_.erase(name);
 }
 
+void FrozenGuests::allow_freeze_for(const InstanceName& name, Duration limit) {
+  const std::lock_guard lock(mutex_);
+  freezing_until_[name] = std::chrono::steady_clock::now() + limit;
+}
+
+void FrozenGuests::note_thaw(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  freezing_until_.erase(name);
+}
+
+bool FrozenGuests::is_freezing(const InstanceName& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto until = freezing_until_.find(name);
+  return until != freezing_until_.end() && std::chrono::steady_clock::now() < until->second &&
+         !rebooted_.contains(name);
+}
+
+void FrozenGuests::require_no_freeze(const InstanceName& name) const {
+  if (!is_freezing(name)) return;
+  refuse(FailureKind::frozen, "a backup or a snapshot is freezing or thawing the file systems of " +
+                                  name.value + "; try again when it has ended");
+}
+
 void FrozenGuests::note_reboot(const InstanceName& name) {
   const std::lock_guard lock(mutex_);
   rebooted_.insert(name);

@@ -15,7 +15,6 @@ namespace cierzo::libvirt {
 namespace {
 
 constexpr int ping_seconds = 1, power_off_seconds = 1, start_seconds = 5, status_seconds = 3;
-constexpr int freeze_seconds = 30;  // The guest first writes all of its dirty pages.
 constexpr auto guest_pause_limit = std::chrono::seconds(2);
 constexpr auto guest_pause_poll = std::chrono::milliseconds(50);
 
@@ -40,9 +39,14 @@ Text ask_despite_pause(const DomainFound& domain, const std::string& request, in
 }
 
 bool agent_responds(const DomainFound& domain) {
-  const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
-  if (xml && !guest_agent_connected(xml.get())) return false;
-  return ask(domain, R"({"execute":"guest-ping"})", ping_seconds) != nullptr;
+  return is_guest_agent_connected(domain) &&
+         ask(domain, R"({"execute":"guest-ping"})", ping_seconds) != nullptr;
+}
+
+// libvirt rewrites the reply in its own compact form.
+FreezeReply read_freeze_reply(const Text& answer) {
+  if (!answer) return {.error = last_error().text};
+  return {.is_empty = std::string_view(answer.get()) == R"({"return":0})"};
 }
 
 // Sends the time explicitly, because the guest's hardware clock also stood still during the pause.
@@ -77,6 +81,11 @@ std::optional<double> read_guest_memory(const DomainFound& domain) {
   return content ? read_used_memory(content.get()) : std::nullopt;
 }
 
+bool is_guest_agent_connected(const DomainFound& domain) {
+  const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
+  return !xml || guest_agent_connected(xml.get());
+}
+
 std::optional<bool> is_guest_frozen(const DomainFound& domain) {
   const Text answer = ask(domain, R"({"execute":"guest-fsfreeze-status"})", status_seconds);
   if (!answer) return std::nullopt;
@@ -90,17 +99,18 @@ std::string frozen_guest_error(const InstanceName& name) {
 }
 
 // virDomainFSFreeze and virDomainFSThaw have no timeout.
-std::string freeze_guest(const DomainFound& domain) {
-  if (ask(domain, R"({"execute":"guest-fsfreeze-freeze"})", freeze_seconds)) return {};
-  return last_error().text;
+FreezeReply freeze_guest(const DomainFound& domain, std::chrono::seconds limit) {
+  return read_freeze_reply(
+      ask(domain, R"({"execute":"guest-fsfreeze-freeze"})", static_cast<int>(limit.count())));
 }
 
-bool thaw_guest(const DomainFound& domain) {
-  return ask_despite_pause(domain, R"({"execute":"guest-fsfreeze-thaw"})", start_seconds) ||
-         is_guest_frozen(domain) == false;
+FreezeReply thaw_guest(const DomainFound& domain, std::chrono::seconds limit) {
+  return read_freeze_reply(ask_despite_pause(domain, R"({"execute":"guest-fsfreeze-thaw"})",
+                                             static_cast<int>(limit.count())));
 }
 
 DomainFound AgentChannel::require_guest(const InstanceName& name) {
+  hypervisor_.frozen_guests.require_no_freeze(name);
   auto found = reach_ == Reach::instances ? hypervisor_.find_guest(name) : hypervisor_.find(name);
   if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   return std::move(*found);
@@ -158,7 +168,7 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
 Outcome AgentChannel::set_clock(const InstanceName& name) {
   return guarded([&] {
     const auto found = hypervisor_.find_guest(name);
-    if (found && set_guest_clock(*found)) return;
+    if (found && !is_freezing(name) && set_guest_clock(*found)) return;
     refuse(FailureKind::unreachable, "the guest of " + name.value + " did not set its clock");
   });
 }

@@ -1,5 +1,7 @@
 // The guest channel through the QEMU guest agent.
 #pragma once
+#include <chrono>
+
 #include "resources/guest/channel.hpp"
 #include "resources/providers/libvirt/hypervisor.hpp"
 
@@ -17,6 +19,9 @@ class AgentChannel : public GuestChannel {
                         GuestHandle& handle) override;
   GuestProgress command_progress(const InstanceName& name, const GuestHandle& handle) override;
   Outcome set_clock(const InstanceName& name) override;
+  [[nodiscard]] bool is_freezing(const InstanceName& name) const override {
+    return hypervisor_.frozen_guests.is_freezing(name);
+  }
 
  private:
   DomainFound require_guest(const InstanceName& name);
@@ -34,13 +39,19 @@ void request_power_off(const DomainFound& domain);
 // Returns the bytes of memory that a Linux guest uses, or none if its agent does not say.
 [[nodiscard]] std::optional<double> read_guest_memory(const DomainFound& domain);
 
+// False if no guest agent has its channel open. A busy or hung one keeps it open.
+[[nodiscard]] bool is_guest_agent_connected(const DomainFound& domain);
+
 // Returns whether the guest's file systems are frozen, or none if its agent does not say.
 [[nodiscard]] std::optional<bool> is_guest_frozen(const DomainFound& domain);
 [[nodiscard]] std::string frozen_guest_error(const InstanceName& name);
-// Flushes and freezes the guest's file systems. Returns why that failed, or an empty string. After
-// a failure the guest may be frozen all the same.
-[[nodiscard]] std::string freeze_guest(const DomainFound& domain);
-// Returns true if the guest is certainly thawed.
-[[nodiscard]] bool thaw_guest(const DomainFound& domain);
+
+struct FreezeReply {
+  std::string error{};    // Empty after a success.
+  bool is_empty = false;  // The request has succeeded, but for no file system.
+};
+// Each makes one request, which may take effect even after a failure. Captures use Freezer.
+[[nodiscard]] FreezeReply freeze_guest(const DomainFound& domain, std::chrono::seconds limit);
+[[nodiscard]] FreezeReply thaw_guest(const DomainFound& domain, std::chrono::seconds limit);
 
 }  // namespace cierzo::libvirt

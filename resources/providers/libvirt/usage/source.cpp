@@ -66,6 +66,7 @@ std::optional<double> LibvirtUsage::guest_memory(const InstanceName& vm, const D
   const GuestMemory last = value_or(guest_memory_, vm);
   lock.unlock();
   if (last.origin == origin && began < last.valid_until) return last.bytes;
+  if (hypervisor_.frozen_guests.is_freezing(vm)) return std::nullopt;
   const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
   if (!xml || !guest_agent_connected(xml.get())) return std::nullopt;
   const std::optional<double> bytes = read_guest_memory(domain);
