@@ -25,10 +25,13 @@ void Convergence::observe(const Sample& sample) {
   const Sample last = std::exchange(last_, sample).value_or(sample);
   const auto excess = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
   // A page of zeros leaves the backlog, but adds almost nothing to the sent bytes.
-  pass_.copied_bytes += std::max(excess(sample.sent_bytes, last.sent_bytes),
-                                 excess(last.remaining_bytes, sample.remaining_bytes));
+  const std::uint64_t step = std::max(excess(sample.sent_bytes, last.sent_bytes),
+                                      excess(last.remaining_bytes, sample.remaining_bytes));
+  pass_.copied_bytes += step;
+  pass_.step_bytes = std::max(pass_.step_bytes, step);
+  // QEMU ends a pass as soon as its rest would fit into the downtime, so most of it is enough.
   if (sample.syncs != last.syncs && pass_.samples >= pass_samples_min &&
-      pass_.copied_bytes >= pass_.peak_bytes) {
+      pass_.copied_bytes >= pass_.peak_bytes / 4 * 3) {
     finish_pass();
   }
   pass_.peak_bytes = std::max(pass_.peak_bytes, sample.remaining_bytes);
@@ -36,13 +39,15 @@ void Convergence::observe(const Sample& sample) {
 }
 
 // A backlog that shrinks from above its lowest peak, as after a burst of writes or a congested
-// link, neither counts against the migration nor clears the count.
+// link, neither counts against the migration nor clears the count. Samples miss a peak by up to one
+// step, so a smaller difference may be no more than that error.
 void Convergence::finish_pass() {
-  const std::uint64_t peak = std::exchange(pass_, {}).peak_bytes;
-  if (!lowest_peak_ || has_shrunk(*lowest_peak_, peak)) {
+  const Pass pass = std::exchange(pass_, {});
+  const std::uint64_t peak = pass.peak_bytes;
+  if (!lowest_peak_ || has_shrunk(*lowest_peak_, peak + pass.step_bytes / 4)) {
     lowest_peak_ = peak;
     futile_passes_ = 0;
-  } else if (!has_shrunk(previous_peak_, peak)) {
+  } else if (!has_shrunk(previous_peak_, peak) || peak <= *lowest_peak_ + pass.step_bytes) {
     ++futile_passes_;
   }
   previous_peak_ = peak;

@@ -32,6 +32,7 @@ class Convergence {
  private:
   struct Pass {
     std::uint64_t peak_bytes = 0, copied_bytes = 0;
+    std::uint64_t step_bytes = 0;  // The most that was copied between two samples.
     int samples = 0;
   };
   void finish_pass();
