@@ -1,4 +1,4 @@
-// Every key of the catalog. docs/reference/catalog-keys.md is generated from this table, and the
+// Every key of the catalog. docs/design/CATALOG_KEYS.md is generated from this table, and the
 // cluster simulation fails if an agent stores a key that is missing here or is above the level.
 // (rule 38: format levels)
 #pragma once

@@ -240,7 +240,7 @@ std::string subcommand_reference(const Subcommand& table) {
   return "# agentctl reference\n\n" + fmt::format(generated_notice, "agent/ctl") + index +
          "\n## Usage\n\n" + markdown_body(table) + sections +
          "\n## Exit codes\n\nWith `--output json`, an error has the word in its field `code`. "
-         "[Scripts](../guides/scripts.md) explains when to retry.\n" +
+         "[Automation](../guides/automation.md#when-to-retry) explains when to retry.\n" +
          markdown_list(list_exit_codes());
 }
 

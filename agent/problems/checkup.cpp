@@ -23,7 +23,7 @@ namespace {
 using api::Severity;
 using HostNames = std::vector<std::string>;
 
-// docs/guides/fence-agents-and-timeouts.md asks for these two.
+// docs/guides/high-availability.md asks for these two.
 constexpr int syncs_per_leader_lease = 10;
 constexpr Duration sync_of_fast_profile = std::chrono::milliseconds(30);
 constexpr std::uint64_t low_space_bytes = 1 << 30, no_space_bytes = 16 << 20;

@@ -1,4 +1,4 @@
-# The behavior of Cierzo's Puppet types and providers. The manual is docs/guides/puppet.md.
+# The behavior of Cierzo's Puppet types and providers. The manual is docs/guides/automation.md.
 #
 # `ensure` is the only property. It hands the whole declaration to `agentctl plan`, so the cluster
 # decides what differs. Puppet's own comparison would not notice a removed attribute, and would take

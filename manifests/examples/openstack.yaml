@@ -1,4 +1,4 @@
-# A Slurm cluster that borrows up to 8 OpenStack servers when the hosts are full. See docs/guides/openstack.md, and first run:
+# A Slurm cluster that borrows up to 8 OpenStack servers when the hosts are full. See docs/guides/cloud-overflow.md, and first run:
 #   agentctl cloud add uni --provider openstack --credentials clouds.yaml --network lab
 # You must supply the cloud's image, with slurmd, slurm-client, munge and nfs-common.
 slurm:

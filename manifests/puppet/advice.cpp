@@ -10,7 +10,7 @@ namespace {
 
 // For the parts of the language that Puppet itself can evaluate.
 std::string or_real_puppet(const std::string& advice) {
-  return advice + ", or use `puppet apply` with Cierzo's module (docs/guides/puppet.md)";
+  return advice + ", or use `puppet apply` with Cierzo's module (docs/guides/automation.md#puppet)";
 }
 
 const std::string no_classes =

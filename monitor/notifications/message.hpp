@@ -50,7 +50,7 @@ struct Envelope {
 [[nodiscard]] std::string text_of(const Message& message, const Envelope& envelope);
 
 // Returns what is sent to the target: a mail by RFC 5322, or the JSON that
-// docs/guides/notifications.md describes.
+// docs/guides/monitoring.md describes.
 [[nodiscard]] std::string render(const Target& target, const Message& message,
                                  const Envelope& envelope);
 

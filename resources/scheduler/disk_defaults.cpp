@@ -360,7 +360,7 @@ std::vector<ReplicationProblem> find_replication_problems(const std::vector<Role
         problems.push_back(
             {subject + ": the disk " + unshared->source +
                  " of its template is not replicated, and would be missing after a failover. Make "
-                 "it a volume, as docs/guides/volumes.md describes under \"Disks of a template\", "
+                 "it a volume, as docs/guides/disks.md describes under \"Disks of a template\", "
                  "move it to shared storage, or set disk_mode: local",
              is_new || earlier->external_disks != external});
         break;

@@ -23,7 +23,7 @@ from emulated_host import EmulatedHost
 BUILD = enclosure.REPOSITORY / "build"
 TIMEOUT = 1200
 
-# The setup of docs/guides/small-clusters.md for a single host, with timing for an emulated one.
+# The setup of docs/guides/hosts.md#one-host, with timing for an emulated one.
 INIT_CLUSTER = """
 virsh net-autostart default && virsh net-start default
 agentctl cluster init --no-start --bridge virbr0 --cidr 192.168.122.0/24 --gateway 192.168.122.1
@@ -351,7 +351,7 @@ def ceph_program_outside(host, ceph):
 
 
 def test_a_vm_that_apparmor_confines_writes_to_ceph(host):
-    """Follows docs/guides/ceph.md. Ceph runs outside the emulated host."""
+    """Follows docs/guides/shared-storage.md. Ceph runs outside the emulated host."""
     host.type("agentctl host confirm-lost --yes node2")  # Its units do not outlast the reboot.
     host.type("agentctl delete safe --yes")
     run("ip", "address", "add", "10.99.0.1/32", "dev", "lo")

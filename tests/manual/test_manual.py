@@ -79,7 +79,7 @@ def test_the_search_works_without_a_web_server(monkeypatch):
         browser.get((SITE / "guides" / "backups.html").as_uri())
         browser.find_element(By.NAME, "q").send_keys("the split brain of two hosts\n")
         WebDriverWait(browser, 60).until(lambda _: browser.find_elements(By.CSS_SELECTOR, "#results a"))[0].click()
-        assert browser.current_url.endswith("/guides/small-clusters.html#two-hosts-avoid-split-brain")
+        assert browser.current_url.endswith("/guides/hosts.html#two-hosts-avoid-split-brain")
         assert not browser.get_log("browser")
 
 

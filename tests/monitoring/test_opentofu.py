@@ -1,4 +1,4 @@
-"""OpenTofu manages a resource with the configuration of docs/guides/api.md. No VM runs."""
+"""OpenTofu manages a resource with the configuration of docs/guides/automation.md. No VM runs."""
 
 import json
 import re
@@ -60,7 +60,7 @@ def one_agent(tmp_path):
 @pytest.fixture(name="tofu")
 def initialized(agentctl, tmp_path):
     """Returns a function that runs tofu in a directory with the guide's configuration."""
-    guide = (REPOSITORY / "docs" / "guides" / "api.md").read_text(encoding="utf-8")
+    guide = (REPOSITORY / "docs" / "guides" / "automation.md").read_text(encoding="utf-8")
     (tmp_path / "main.tf").write_text(re.search(r"```hcl\n(.*?)```", guide, re.S)[1], "utf-8")
     # conda-forge files the provider under another publisher.
     mirror = tmp_path / "plugins" / "registry.opentofu.org" / "mastercard"

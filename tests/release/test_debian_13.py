@@ -1,4 +1,4 @@
-"""Follows docs/guides/debian-13.md: apt takes three hosts with the package from Debian 12 to 13.
+"""Follows docs/guides/maintenance.md: apt takes three hosts with the package from Debian 12 to 13.
 
 The hosts have no systemd, and share the kernel of the test machine. The tests run in order.
 """
@@ -21,7 +21,8 @@ from harness.replication import Instance
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
 from clean import clean_host, power_on
 
-GUIDE = (enclosure.REPOSITORY / "docs/guides/debian-13.md").read_text(encoding="utf-8")
+CHAPTER = (enclosure.REPOSITORY / "docs/guides/maintenance.md").read_text(encoding="utf-8")
+GUIDE = CHAPTER.split("\n## Upgrade from Debian 12 to Debian 13\n")[1]
 SECONDS = 1200
 # Under KVM a default VM gets a named CPU model, and only then does libvirt compare its features.
 VMS = {"default": {"disk_mode": "replicated"},

@@ -2,7 +2,7 @@
 
     tests/run system tests/upgrade/record_state_files.py
 
-This is a step of docs/releasing.md and no test, so its name keeps it out of `tests/run full`. The hosts
+This is a step of docs/design/RELEASING.md and no test, so its name keeps it out of `tests/run full`. The hosts
 use the paths of the Debian package, so the files need no editing.
 """
 

@@ -1,5 +1,5 @@
 // What follows when a stranger has the disks of a host. Main loop only.
-// (docs/guides/compromised-hosts.md)
+// (docs/guides/disaster-recovery.md#hacked-and-stolen-hosts)
 #pragma once
 #include <string>
 #include <vector>

@@ -184,7 +184,7 @@ ConfigFile detect_settings(const InitOptions& options, Warnings& warnings) {
     warnings.Add(
         "no bridge for VMs was found, so VMs have no network; see: agentctl network add --help. A "
         "single host can use libvirt's bridge; see "
-        "/usr/share/doc/cierzo/docs/guides/small-clusters.md");
+        "/usr/share/doc/cierzo/docs/guides/hosts.md#one-host");
   }
   return file;
 }

@@ -53,7 +53,7 @@ int run_host_change(Context& context, const HostOptions& options) {
       context, answer,
       show_changes(answer) +
           "All API tokens, invitations and logins are revoked. For the next steps, see "
-          "docs/guides/compromised-hosts.md\n");
+          "docs/guides/disaster-recovery.md#hacked-and-stolen-hosts\n");
 }
 
 Option host_name_argument(HostOptions& options) {

@@ -134,7 +134,7 @@ void warn_of_unmigratable_vms(Context& context, api::SetupView& view) {
     const auto* host = std::get_if<api::DescribeView>(&answer);
     if (host == nullptr || !host->has_compatibility()) continue;
     for (const std::string& text : host->compatibility().obstacles())
-      view.add_warnings(text + "; see docs/guides/mixed-cpus.md");
+      view.add_warnings(text + "; see docs/guides/virtual-hardware.md#cpu-model");
     return;
   } while (waiting.again());
   view.add_warnings(view.name() +

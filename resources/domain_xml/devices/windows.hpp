@@ -1,4 +1,4 @@
-// The virtual hardware of `os: windows`. Pure. (docs/guides/appliances.md, "Windows")
+// The virtual hardware of `os: windows`. Pure. (docs/guides/virtual-hardware.md, "Windows")
 #pragma once
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"

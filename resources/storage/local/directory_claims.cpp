@@ -67,7 +67,7 @@ std::string DirectoryClaims::describe_sharing(const std::string& directory,
   const auto sharing = shared_.find(directory);
   if (sharing == shared_.end() || now >= sharing->second.seen_at + settle_time) return {};
   return directory + " is shared with " + sharing->second.hosts +
-         "; give each host its own directory, as docs/guides/storage-classes.md describes";
+         "; give each host its own directory, as docs/guides/disks.md#storage-classes describes";
 }
 
 std::string find_file_server(const std::string& mountinfo, const std::string& device) {

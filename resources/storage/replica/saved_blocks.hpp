@@ -1,5 +1,5 @@
 // The blocks that scrubs have overwritten: DISKS/scrubbed/INSTANCE.JOB/ on the primary.
-// docs/guides/scrub-and-discard.md describes the files. The functions block, and throw Refused.
+// docs/guides/replication.md describes the files. The functions block, and throw Refused.
 #pragma once
 #include <chrono>
 #include <cstdint>

@@ -87,7 +87,7 @@ TEST(RouteTable, TheManualListsEachErrorCode) {
     return file.str();
   };
   const std::string reference = read("docs/reference/http-api.md");
-  const std::string guide = read("docs/guides/scripts.md");
+  const std::string guide = read("docs/guides/automation.md");
   for (const ErrorCode& code : error_codes) {
     const std::string cell = " | `" + std::string(code.name) + "` | ";
     const std::string row = "| " + std::to_string(code.exit) + cell +

@@ -67,7 +67,7 @@ TEST(CatalogKeys, the_page_has_the_table) {
     table += fmt::format("| `{0}` | {1}{2}{1} | {3} | {4} |\n", key.pattern,
                          is_message(key) ? "`" : "", key.encoding, key.level, key.meaning);
   }
-  const std::string path = source_path("docs/reference/catalog-keys.md"), page = file_text(path);
+  const std::string path = source_path("docs/design/CATALOG_KEYS.md"), page = file_text(path);
   const std::string wanted = page.substr(0, page.find("| Key |")) + table;
   if (std::getenv("CIERZO_REWRITE") != nullptr) {
     std::ofstream(path) << wanted;

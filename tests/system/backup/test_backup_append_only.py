@@ -1,6 +1,6 @@
 """Backups survive a hacked host, on Debian's `rclone serve restic --append-only`.
 
-The tests run in this order. They use the commands of backups.md and compromised-hosts.md, and
+The tests run in this order. They use the commands of backups.md and disaster-recovery.md, and
 clusters from `cluster init`. Files are dated back on the server to let days pass.
 """
 
@@ -196,15 +196,15 @@ def test_the_server_prunes_by_arrival_after_an_attack(ids):
 
 def test_a_new_cluster_restores_the_backup_from_before_the_break_in(ids):
     since = f"{datetime.datetime.fromtimestamp(time.time() - DAY / 2):%F %H:%M}"
-    script = commands("compromised-hosts", "--set-aside").replace("2027-03-01 14:00", since)
+    script = commands("disaster-recovery", "--set-aside").replace("2027-03-01 14:00", since)
     assert "in the future" in shell(script.replace(since, "2999-01-01 00:00")).stdout
     assert "repeat this command" in shell(script.replace("PASSWORD_FILE=", "PASSWORD_FILE=/typo")).stdout
     done = shell(script)
     assert done.returncode == 0, done.stdout
     with JoinedCluster(1) as cluster, rest_server("--append-only"):
         cluster.form()
-        assert "forged" not in follow(cluster, "compromised-hosts", "repo add old")
-        follow(cluster, "compromised-hosts", "backup restore")
+        assert "forged" not in follow(cluster, "disaster-recovery", "repo add old")
+        follow(cluster, "disaster-recovery", "backup restore")
         samples.wait_for_state(cluster, "db", "running")
         cluster.wait_until(lambda: backups.listed(cluster, "--repo", "vault"), backups.SECONDS, "a new backup", poll=2)
         assert Store(cluster).read() == "good"  # The guest takes no commands while that backup freezes it.

@@ -287,7 +287,7 @@ def test_a_witness_takes_the_vote_of_a_removed_host(cluster):
     run_as_root(cluster, patient, read_commands("hosts", "Add a host", {"node1": peer.name})[1])
     cluster.start_new_agent(patient)
     cluster.wait_until_online()
-    follow(cluster, peer, "small-clusters", "Two hosts: avoid split brain", {"node3": patient.name})
+    follow(cluster, peer, "hosts", "Two hosts: avoid split brain", {"node3": patient.name})
     wait_until_whole(cluster)
     third.power_cut()
     wait_until_lost(cluster, third)  # Only a leader with quorum declares that.
