@@ -79,6 +79,15 @@ def standby(result):
     return table(["", "Cierzo", "baseline", "ratio", "goal"], rows)
 
 
+def migration(result):
+    """Formats the speed of a live migration."""
+    speeds = [unit(result["migration"][side]["mib_per_second"], "MiB/s", 0)
+              for side in ("cierzo", "libvirt_tls")]
+    ratio = result["migration_ratio"]
+    return table(["Cierzo", "plain libvirt with TLS", "ratio", "goal"],
+                 [[*speeds, f"{ratio:.2f}", verdict(ratio, 0.8, at_least=True)]])
+
+
 def takeover(result):
     """Formats the outage of the web example against Pacemaker's, and the phases of both."""
     def figures(section):
@@ -123,18 +132,23 @@ def harm(result):
                    *(f"**missed** `{key}`" for key in row["exceeded"])]
         return [unit(row["outage_s"], "s", 1), unit(row["twin_outage_s"], "s", 1),
                 unit(row.get("degraded_recovery_s"), "s", 1), "; ".join(filter(None, remarks))]
+    return [*table(["fault and host", "outage with Cierzo", "outage of the twin",
+                    "back at 80 % of the writes", "remarks"],
+                   [[f"`{name}`", *cells(result.get(name, {}))] for name in result["rows"]]), "",
+            *harm_totals(result)]
+
+
+def harm_totals(result):
+    """Formats the totals of all faults with their limits."""
     totals = {"needless_reboots": "needless reboots",
               "glitch_extra_s": "largest outage in a glitch beyond the twin's, in seconds",
               "degraded_recovery_s": "longest time until 80 % of the writes are back, in seconds",
               "slow_replica_wait_s": "a client's waits for a slow replica of 4 GiB, in seconds",
               "false_degraded": "hosts marked as degraded under load without a fault",
               "lost_writes": "acknowledged writes that were lost"}
-    return [*table(["fault and host", "outage with Cierzo", "outage of the twin",
-                    "back at 80 % of the writes", "remarks"],
-                   [[f"`{name}`", *cells(result.get(name, {}))] for name in result["rows"]]), "",
-            *table(["", "measured", "goal"],
-                   [[totals[key], result[key], verdict(result[key], values_of(limit)[0])]
-                    for key, limit in result["limits"].items() if result.get(key) is not None])]
+    return table(["", "measured", "goal"],
+                 [[totals[key], result[key], verdict(result[key], values_of(limit)[0])]
+                  for key, limit in result["limits"].items() if result.get(key) is not None])
 
 
 def recovery(result):
@@ -142,13 +156,12 @@ def recovery(result):
     def cells(section):
         cuts, error = section.get("cuts", ()), section.get("prediction_error")
         return [*(unit(merge([cut[key] for cut in cuts], len(cuts)), "s", 1)
-                  for key in ("predicted_s", "outage_s")),
+                  for key in ("outage_s", "predicted_s")),
                 error and f"{error:.2f}", verdict(error, 0.25)]
-    titles = {"web": "`web` example", "web_cold": "the same without standbys",
+    titles = {"web": "`web` example, with standbys", "web_cold": "the same without standbys",
               "debian": "Debian with PostgreSQL, without a standby"}
-    rows = [[title, *cells(result.get(name, {}))] for name, title in titles.items()]
-    return table(["", "predicted", "outage", "error", "goal"],
-                 [*rows, ["all cuts", *cells(result)]])
+    return table(["", "outage", "predicted", "error", "goal"],
+                 [[title, *cells(result.get(name, {}))] for name, title in titles.items()])
 
 
 FAILOVER = (  # A row's label, and the (section, name) of each column's result.
@@ -206,6 +219,12 @@ def cluster(result):
 
 
 def scale(result):
+    """Formats the comparison of the clusters, and the evidence for the large one's faults."""
+    return [*scale_totals(result), *silent_agents(result["large"]["silences"]),
+            *expired_leases(result["large"]["expiries"])]
+
+
+def scale_totals(result):
     """Formats the comparison of a large cluster with a small one."""
     both = result["small"], result["large"]
     rows = [("online_s", "start of all agents, until all hosts are online", "s", 1),
@@ -227,9 +246,7 @@ def scale(result):
                 ("elections", "spurious elections", "elections", 0, 0),
                 ("self_fenced_hosts", "spurious self-fencing", "hosts", 0, 0),
                 ("killed_agents", "agents that their guard killed as hung", "agents", 0, 0),
-                ("spared_agents", "starved agents that their guard spared", "times", 0, None)]),
-            *silent_agents(result["large"]["silences"]),
-            *expired_leases(result["large"]["expiries"])]
+                ("spared_agents", "starved agents that their guard spared", "times", 0, None)])]
 
 
 def silent_agents(silences):
@@ -242,7 +259,7 @@ def silent_agents(silences):
              row["state"]]
             for row in [row for row in silences if row["verdict"] == "killed"] + recovered[:10]]
     return ["", "The killed agents, and the longest silences of spared ones, in milliseconds "
-            "([legend](troubleshooting.md#the-guard-kills-or-spares-the-agent)):", "",
+            "(see --help):", "",
             *table(["host", "phase", "outcome", "silent", "CPU time", "run-queue delay", "runnable",
                     "behind runnable threads", "blocked", "state"], rows)] if rows else []
 
@@ -286,12 +303,12 @@ def data_path(result):
     """Formats the speed of each kind of disk."""
     titles = {"sequential": "1 MiB writes", "random": "4 KiB writes, 16 at once",
               "flushed": "4 KiB writes with a flush", "read": "1 MiB reads"}
-    rows = [[titles[load], kind, f"{figures['mib_per_s']:.1f}", f"{figures['cpu_s_per_gib']:.1f}",
-             *(f"{figures[key]:.2f}" if key in figures else None for key in ("over_local", "over_limit"))]
-            for load, kinds in result["loads"].items() for kind, figures in kinds.items()]
+    kinds = list(result["loads"]["sequential"])
+    rows = [[titles[load], *(f"{disks[kind]['mib_per_s']:.1f}" for kind in kinds)]
+            for load, disks in result["loads"].items()]
     totals = (("sequential_ratio", "1 MiB writes, replicated over local", 0.45),
               ("limit_ratio", "the worst load, replicated over the limit", 0.7))
-    return [*table(["load", "disk", "MiB/s", "CPU seconds per GiB", "over local", "over the limit"], rows), "",
+    return [*table(["MiB/s", *kinds], rows), "",
             *table(["", "measured", "goal"],
                    [[what, f"{result[key]:.2f}", verdict(result[key], goal, at_least=True)]
                     for key, what, goal in totals])]

@@ -20,20 +20,21 @@ def measure_fixture(tmp_path, monkeypatch):
     (tmp_path / "fake").write_text('read -r line <"$0.in" && sed -i 1d "$0.in" && echo "$line"\n',
                                    encoding="utf-8")
     report.RESULTS, report.busy_percent = tmp_path, lambda: 0
-    report.environment = lambda _: {"hardware": "2 cores (Z80)"}
-    report.DOCUMENT = tmp_path / "performance.md"
+    report.environment = lambda _: {"hardware": "2 cores (Z80)", "compiler": "GCC 2", "memory": "64 KiB"}
+    report.DOCS = tmp_path
     report.output_of = lambda *_: "abc"
     monkeypatch.setattr(report.os, "sync", lambda: None)
     report.SECTIONS = {"fake": report.Section(
         "Fake", f"sh {tmp_path}/fake", 1,
-        lambda result: report.report_tables.goals(result["disk"], [("s", "stall", "s", 1, 3)]), "")}
+        lambda result: report.report_tables.goals(result["disk"], [("s", "stall", "s", 1, 3)]), ""),
+        "other": report.Section("Other", "true", 1, None, "", page=report.FOR_MAINTAINERS)}
 
-    def measure(runs, *results):
+    def measure(runs, *results, page=report.FOR_USERS):
         (tmp_path / "fake.in").write_text(
             "".join(json.dumps({"disk": run_result}) + "\n"
                     for run_result in results), encoding="utf-8")
         return (report.add_missing_runs("fake", runs, tmp_path, math.inf),
-                "\n".join(report.document()))
+                "\n".join(report.document(page)))
     return measure
 
 
@@ -55,11 +56,25 @@ def test_a_figure_says_that_a_run_lacks_it(measure):
 def test_a_published_section_stays_until_a_run_replaces_it(measure, tmp_path):
     (tmp_path / "performance.md").write_text("# Performance\n\n## Fake\n\n| stall | 7 s |\n",
                                              encoding="utf-8")
-    assert measure(1)[1].endswith("\n\n## Fake\n\n| stall | 7 s |")  # The run has failed.
+    assert "\n\n## Fake\n\n| stall | 7 s |\n\n## " in measure(1)[1]  # The run has failed.
     _, page = measure(1, {"s": 4})
     assert "| 4.0 s |" in page and "| 7 s |" not in page
 
 
 def test_the_processor_is_named_by_the_section_and_not_for_the_whole_page(measure):
-    header, section = measure(1, {"s": 4})[1].split("## Fake")
-    assert "at commit abc, on 2 cores (Z80)." in section and "Z80" not in header
+    section, machine = measure(1, {"s": 4})[1].split("## Test machine")
+    assert "at commit abc, with GCC 2 on 2 cores (Z80)." in section
+    assert machine == "\n\nmemory: 64 KiB"
+
+
+def test_each_section_is_on_one_page(measure):
+    for_users = measure(1, {"s": 4})[1]
+    for_maintainers = measure(1, page="design/BENCHMARKS.md")[1]
+    assert "## Fake" in for_users and "## Other" not in for_users
+    assert "## Other" in for_maintainers and "## Fake" not in for_maintainers
+
+
+def test_the_test_machine_keeps_its_text_without_a_run(measure, tmp_path):
+    (tmp_path / "performance.md").write_text("# Performance\n\n## Test machine\n\nmemory: 1 KiB\n",
+                                             encoding="utf-8")
+    assert measure(0)[1].endswith("## Test machine\n\nmemory: 1 KiB")
