@@ -54,12 +54,9 @@ TEST(Lint, pure_libraries_are_pure) { expect_no_violations(purity); }
 TEST(Lint, known_traps_are_avoided) { expect_no_violations(traps); }
 TEST(Lint, no_disk_format_is_probed) { expect_no_violations(format_probes); }
 TEST(Lint, the_threat_model_names_tests_that_exist) {
-  std::ifstream page(root + "/docs/guides/security.md");
+  std::ifstream page(root + "/docs/design/THREAT_MODEL.md");
   std::size_t checked = 0;
-  std::string line;
-  while (std::getline(page, line) && line != "## Threat model") {
-  }
-  while (std::getline(page, line)) {
+  for (std::string line; std::getline(page, line);) {
     if (!line.ends_with("` |")) continue;
     line.resize(line.size() - 3);
     const std::string name = line.substr(line.rfind('`') + 1);
