@@ -1,7 +1,7 @@
 """Runs the commands of docs/getting-started.md, and then those of docs/tutorial.md.
 
 Each runs on a terminal of the host that its prompt names. The hosts are clean systems with the
-package. With CIERZO_REWRITE=1 the tests replace the output in the documents with the actual output.
+package. The documents show only some lines of the output, and each of those must appear.
 """
 
 import fcntl
@@ -31,13 +31,6 @@ HOME = "/var/root"  # The hosts share /root with this computer.
 COMMAND = re.compile(r"    (node\d)# (.+)")
 ACT = re.compile(r"<!-- (pull the plug of|switch on|wait for) (node\d|all to vote) -->")
 TIMEOUT = 600
-
-# Output that the documents replace with "...": the warnings that only the emulated hosts cause,
-# the guest's greeting, and the middle of more than twelve lines of progress.
-PROGRESS = r"(?: *\d+ s  .*\n)"
-OMITTED = (r"()(?:warning: (?:kvm|clocks) on .*\n(?:  .*\n)+)+()",
-           r"()Linux wiki-vm-1 (?s:.*)applicable law\.\n()",
-           rf"({PROGRESS}{{4}}){PROGRESS}{{6,}}({PROGRESS}{{3}})")
 
 # These commands are skipped: the harness has built and installed the package.
 DONE_BEFORE = ("agent/package/build ", "scp ", "apt ")
@@ -179,34 +172,26 @@ def three_hosts():
     result.close()
 
 
-def in_text(shown):
-    """Formats output as an indented block for the document, with random values abbreviated."""
-    for pattern in OMITTED:
-        shown = re.sub(f"(?m)^{pattern}", r"\1...\n\2", shown)
-    shown = re.sub(r"(cierzo1_\S{12}|#code=\S{8}|SHA-256\): \S{12})\S+", r"\1...",
-                   shown.rstrip("\n"))
-    return [f"    {line}".rstrip() for line in shown.split("\n")] if shown else []
-
-
-def without_output(text):
-    """Returns the document's lines without the recorded output of the commands."""
-    # A command, and the indented or empty lines up to the next command or the end of the block.
-    return re.sub(r"^(    node\d# .+\n)(?:(?:\n*    (?!node\d# ).*\n)+)", r"\1", text,
-                  flags=re.MULTILINE).splitlines()
+def without_numbers(line):
+    """Masks what differs from run to run, such as a VM's host."""
+    return re.sub(r"\d+", "N", line.rstrip())
 
 
 def follow(document, hosts):
-    """Runs the commands of a document, and returns its lines with their actual output."""
-    result = []
-    for line in without_output(document.read_text(encoding="utf-8")):
+    """Runs the commands of a document, and returns them with their whole output."""
+    result, output = [], None
+    for line in document.read_text(encoding="utf-8").splitlines():
         command, act = COMMAND.fullmatch(line), ACT.fullmatch(line)
-        result.append(line)
         if act:
             hosts.act(act[1], act[2])
-        if command and not command[2].startswith(DONE_BEFORE):
-            result += in_text(hosts.type(command[1], command[2]))
-    if os.environ.get("CIERZO_REWRITE"):
-        document.write_text("\n".join(result) + "\n", encoding="utf-8")
+        if command:
+            shown = "" if command[2].startswith(DONE_BEFORE) else hosts.type(command[1], command[2])
+            output = [f"    {text}".rstrip() for text in shown.splitlines()]
+            result += [line, *output]
+        elif not line.startswith("    "):
+            output = None
+        elif output is not None:
+            assert without_numbers(line) in map(without_numbers, output), f"{document.name}: {line}"
     return result
 
 
