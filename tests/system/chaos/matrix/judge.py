@@ -2,7 +2,7 @@
 
 import bisect
 
-OUTAGE_MAX = 90  # Seconds, as docs/safety.md guarantees.
+OUTAGE_MAX = 90  # Seconds, as docs/design/CHAOS.md requires.
 # The longest time for which a restart or a role swap may leave a disk with one current copy.
 WINDOW_MAX = 10
 
