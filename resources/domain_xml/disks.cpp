@@ -4,6 +4,7 @@
 #include <sstream>
 #include <string_view>
 
+#include "resources/common/socket_address.hpp"
 #include "resources/domain_xml/nodes.hpp"
 
 namespace cierzo {
@@ -34,8 +35,7 @@ std::string network_source(xml_node source) {
   bool local = false;
   for (const xml_node server : source.children("host")) {
     const std::string name = value_of(server, "name"), port = value_of(server, "port");
-    local =
-        local || name.empty() || name == "localhost" || name == "::1" || name.starts_with("127.");
+    local = local || name.empty() || is_local_destination(name);
     servers += (servers.empty() ? "" : ",") + name + value_of(server, "socket") +
                (port.empty() ? "" : ":" + port);
   }

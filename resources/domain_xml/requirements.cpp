@@ -10,6 +10,7 @@
 #include <pugixml.hpp>
 #include <string_view>
 
+#include "resources/common/socket_address.hpp"
 #include "resources/domain_xml/devices/display.hpp"
 #include "resources/domain_xml/devices/firmware.hpp"
 #include "resources/domain_xml/interfaces.hpp"
@@ -209,11 +210,8 @@ class RequirementList {
     add(Need::network, value_of(listen, "network"));
     if (listen.attribute("network")) return;
     const std::string address = listen ? value_of(listen, "address") : value_of(graphics, "listen");
-    const bool is_numeric =
-        address.contains(':') || address.find_first_not_of("0123456789.") == address.npos;
-    const bool is_on_every_host =
-        address.starts_with("127.") || address == "0.0.0.0" || address == "::" || address == "::1";
-    if (is_numeric && !is_on_every_host) add(Need::address, address);
+    if (is_wildcard_address(address) || is_loopback_address(address)) return;
+    if (const auto numeric = parse_socket_address(address)) add(Need::address, numeric->text());
   }
 
   std::string address_, mac_;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "manifests/number.hpp"
+#include "resources/common/socket_address.hpp"
 #include "resources/domain_xml/domain.hpp"
 #include "resources/domain_xml/nodes.hpp"
 #include "resources/domain_xml/sanitize.hpp"
@@ -56,8 +57,8 @@ const std::map<std::string, std::string_view, std::less<>> allowlist = {
     {"devices/console", "type=pty"}, {"devices/console/target", "**"},
     {"devices/channel", "type=unix|spicevmc"}, {"devices/channel/target", "type=virtio name state"},
     {"devices/input", "type=tablet|mouse|keyboard bus"},
-    {"devices/graphics", "type=vnc|spice autoport keymap listen=127.0.0.1|::1"},
-    {"devices/graphics/listen", "type=address|none address=127.0.0.1|::1"},
+    {"devices/graphics", "type=vnc|spice autoport keymap listen"},
+    {"devices/graphics/listen", "type=address|none address"},
     {"devices/graphics/image", "compression"},
     {"devices/video", ""}, {"devices/video/model", "type vram ram vgamem heads primary"},
     {"devices/sound", "model"}, {"devices/audio", "id type=none|spice"},
@@ -114,6 +115,11 @@ bool is_listed_attribute(std::string_view listed, pugi::xml_attribute attribute)
   return has_word(values.substr(0, values.find(' ')), attribute.value(), '|');
 }
 
+bool is_unset_or_loopback(pugi::xml_attribute address) {
+  const std::string text = address.value();
+  return !address || text == "localhost" || is_loopback_address(text);
+}
+
 bool is_firmware(std::string_view path) {
   return !path.contains("..") && !path.contains(unknown_value) &&
          (path.starts_with("/usr/share/OVMF/") || path.starts_with("/usr/share/ovmf/") ||
@@ -167,6 +173,8 @@ class AllowlistCheck {
     std::string text;
     for (const xml_node part : node.children()) text += part.value();
     if (path == "metadata") return printed(node.parent()).find(metadata_uri) == std::string::npos;
+    if (path == "devices/graphics") return is_unset_or_loopback(node.attribute("listen"));
+    if (path == "devices/graphics/listen") return is_unset_or_loopback(node.attribute("address"));
     if (path == "os/loader")
       return text.empty() || (is_firmware(text) && node.attribute("readonly"));
     if (path == "os/nvram")

@@ -75,6 +75,18 @@ TEST(Allowlist, RefusesEveryDeviceThatReachesTheHost) {
   }
 }
 
+TEST(Allowlist, ADisplayMayListenOnlyOnLoopbackInAnySpelling) {
+  const auto count_refusals = [](const std::string& address) {
+    return needs_admin(resource_with("<graphics type='vnc' listen='" + address + "'/>")) +
+           needs_admin(resource_with("<graphics type='vnc'><listen type='address' address='" +
+                                     address + "'/></graphics>"));
+  };
+  for (const char* own : {"127.0.0.1", "127.1", "0:0:0:0:0:0:0:1", "localhost"})
+    EXPECT_EQ(count_refusals(own), 0) << own;
+  for (const char* other : {"", "0", "::0", "127.example.org", "127.0.0.1 x", "::1%lo,to=9"})
+    EXPECT_EQ(count_refusals(other), 2) << other;
+}
+
 TEST(Allowlist, APlaceholderCannotHideAnElement) {
   DesiredResource desired =
       resource_with("<!-- <%= vm[:uuid] %>><![CDATA[ --><hostdev/><!-- ]]><!-- -->");

@@ -384,6 +384,35 @@ TEST(ForeignTemplates, VolumesAndTheSeedGetFreeSlots) {
   EXPECT_EQ(added(disk("sda", "sata", "<address type='drive' unit='1'/>")), "vda sdc");
 }
 
+TEST(ForeignTemplates, AListenAddressIsReadInEverySpelling) {
+  const auto needs_of = [](const std::string& address) {
+    return find_requirements(
+        with_template("<graphics type='vnc' listen='" + address + "'/>").instance);
+  };
+  for (const char* everywhere :
+       {"0", "0.0", "0x0", "000.000.000.000", "::0", "0:0:0:0:0:0:0:0", "::ffff:0.0.0.0", "127.1",
+        "2130706433", "0177.0.0.1", "0:0:0:0:0:0:0:1", "::FFFF:127.0.0.1", "localhost"}) {
+    EXPECT_EQ(needs_of(everywhere), Needs{}) << everywhere;
+  }
+  for (const char* same : {"10.0.0.5", "10.5", "0xa000005", "::ffff:10.0.0.5"})
+    EXPECT_EQ(needs_of(same), (Needs{{Need::address, "10.0.0.5"}})) << same;
+  EXPECT_EQ(needs_of("FE80:0::05%eth0"), (Needs{{Need::address, "fe80::5"}}));
+}
+
+TEST(ForeignTemplates, ADiskServerOnThisHostIsRecognizedInEverySpelling) {
+  const auto is_local = [](const std::string& server) {
+    const DomainInput input = with_template(
+        "<disk type='file'><source file='/root.qcow2'/><target dev='vda'/></disk>"
+        "<disk type='network'><source protocol='nbd' name='a'><host name='" +
+        server + "'/></source><target dev='vdb'/></disk>");
+    return find_external_disks(input.instance).at(0).source.starts_with("loopback:");
+  };
+  for (const char* server : {"0", "::", "0::1", "2130706433", "LocalHost.", "ip6-localhost"})
+    EXPECT_TRUE(is_local(server)) << server;
+  for (const char* server : {"127.example.org", "10.0.0.127", "::2", "localhost.example.org"})
+    EXPECT_FALSE(is_local(server)) << server;
+}
+
 TEST(ForeignTemplates, NothingDependsOnAReplacedSetting) {
   DomainInput input = with_template(
       "<interface type='network'><bandwidth><inbound average='9' floor='2'/></bandwidth>"
