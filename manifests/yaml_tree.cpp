@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
+#include "manifests/number.hpp"
 #include "manifests/source.hpp"
 #include "manifests/utf8.hpp"
 
@@ -31,6 +32,46 @@ std::string with_latin_escapes_fixed(std::string_view text) {
     text.remove_prefix(std::max<std::size_t>(1, length));
   }
   return fixed;
+}
+
+// JSON writes a character beyond U+FFFF as two escapes, such as \ud83d\ude00, which yaml-cpp
+// refuses. Their backslashes are therefore replaced with a byte that UTF-8 never has, which keeps
+// all positions.
+constexpr char hidden_backslash = '\xc0';
+constexpr std::size_t surrogate_pair_length = 12;
+
+// Returns the character of the surrogate pair at the start of the text, or none.
+std::optional<unsigned> read_surrogate_pair(std::string_view text, char backslash) {
+  if (text.size() < surrogate_pair_length) return std::nullopt;
+  const auto bits_of = [&](std::size_t at, unsigned first) -> std::optional<unsigned> {
+    const unsigned unit = parse_number<unsigned>(text.substr(at + 2, 4), 16).value_or(0);
+    if (text[at] != backslash || text[at + 1] != 'u' || (unit & 0xfc00U) != first)
+      return std::nullopt;
+    return unit - first;
+  };
+  const auto high = bits_of(0, 0xd800), low = bits_of(surrogate_pair_length / 2, 0xdc00);
+  return high && low ? std::optional(0x10000 + (*high << 10) + *low) : std::nullopt;
+}
+
+std::string hide_surrogate_pairs(std::string text) {
+  for (std::size_t at = 0; (at = text.find('\\', at)) != text.npos; at += 2) {
+    if (read_surrogate_pair(std::string_view(text).substr(at), '\\'))
+      text[at] = text[at + surrogate_pair_length / 2] = hidden_backslash;
+  }
+  return text;
+}
+
+// Decodes the hidden pairs of a scalar. Without escapes, they become the text that they were.
+std::string restore_surrogate_pairs(std::string_view text, bool has_escapes) {
+  std::string restored;
+  while (!text.empty()) {
+    const bool is_hidden = text[0] == hidden_backslash;
+    const auto character =
+        is_hidden && has_escapes ? read_surrogate_pair(text, hidden_backslash) : std::nullopt;
+    if (!character || !append_utf8(restored, *character)) restored += is_hidden ? '\\' : text[0];
+    text.remove_prefix(character ? surrogate_pair_length : 1);
+  }
+  return restored;
 }
 
 // Limits alias expansion, because a few lines of nested aliases could exhaust the memory.
@@ -61,8 +102,8 @@ struct Stop {};  // Unwinds yaml-cpp's recursion. It is caught in this file.
 // hides. An alias becomes a copy of the anchored node, with that node's positions.
 class TreeBuilder : public YAML::EventHandler {
  public:
-  TreeBuilder(const Source& source, std::vector<Diagnostic>& diagnostics)
-      : source_(source), diagnostics_(diagnostics) {}
+  TreeBuilder(const Source& source, std::vector<Diagnostic>& diagnostics, Severity missing_colon)
+      : source_(source), diagnostics_(diagnostics), missing_colon_(missing_colon) {}
 
   // Closes all open collections and returns the tree.
   [[nodiscard]] YamlNode take() {
@@ -81,6 +122,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     YamlNode null = node(YamlNode::Kind::null, mark);
+    check_colon(null);
     if (anchor != YAML::NullAnchor) anchors_[anchor] = null;
     add(std::move(null));
   }
@@ -107,7 +149,10 @@ class TreeBuilder : public YAML::EventHandler {
     check_tag(mark, tag);
     YamlNode scalar = node(YamlNode::Kind::scalar, mark);
     scalar.quoted = tag == "!";  // yaml-cpp tags a quoted or block scalar "!", and a plain one "?".
-    scalar.text = with_latin_escapes_fixed(value);
+    scalar.text = with_latin_escapes_fixed(
+        value.contains(hidden_backslash)
+            ? restore_surrogate_pairs(value, scalar.quoted && has_double_quotes(mark))
+            : value);
     if (scalar.quoted) check_quotes(mark);
     if (value.contains('\0')) {
       report(scalar.at, "NUL character", "not allowed in a string");
@@ -125,9 +170,10 @@ class TreeBuilder : public YAML::EventHandler {
   void OnSequenceEnd() override { close(); }
 
   void OnMapStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
-                  YAML::EmitterStyle::value) override {
+                  YAML::EmitterStyle::value style) override {
     check_tag(mark, tag);
     open(node(YamlNode::Kind::mapping, mark), anchor);
+    open_.back().is_block = style == YAML::EmitterStyle::Block;
   }
   void OnMapEnd() override { close(); }
 
@@ -141,6 +187,7 @@ class TreeBuilder : public YAML::EventHandler {
     YamlNode node;
     YAML::anchor_t anchor{YAML::NullAnchor};
     std::set<std::string> keys{};  // A mapping's keys, to find duplicates.
+    bool is_block{false};          // It is a mapping without braces.
     bool key_read{false};          // The next event is the value of `key`.
     bool key_rejected{false};      // The value of `key` is dropped.
     bool merges{false};            // The value of `key` is merged, because the key is `<<`.
@@ -160,6 +207,29 @@ class TreeBuilder : public YAML::EventHandler {
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
     if (!tag.empty() && tag != "?" && tag != "!") {
       report(place(mark), "tag '" + tag + "'", "tags are not supported; remove it");
+    }
+  }
+
+  // `mark` is that of a quoted or block scalar, and may be at an anchor before it.
+  [[nodiscard]] bool has_double_quotes(const YAML::Mark& mark) const {
+    const std::string_view text = source_.text();
+    auto at = static_cast<std::size_t>(mark.pos);
+    if (at < text.size() && text[at] == '&') at = text.find_first_of(" \t\r\n", at);
+    while ((at = text.find_first_of("\"'|>#", at)) != text.npos && text[at] == '#')
+      at = text.find('\n', at);
+    return at != text.npos && text[at] == '"';
+  }
+
+  // yaml-cpp takes a last line without a colon for a key. It then puts the value at the key's own
+  // position, which no value after a colon has.
+  void check_colon(const YamlNode& value) {
+    if (open_.empty()) return;
+    const Open& parent = open_.back();
+    if (parent.is_block && parent.key_read && !parent.key_rejected &&
+        parent.key_at.line == value.at.line && parent.key_at.column == value.at.column) {
+      report(value.at, "line without ':'",
+             "write it as 'key: value', with a space after the colon");
+      diagnostics_.back().severity = missing_colon_;
     }
   }
 
@@ -257,6 +327,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   const Source& source_;
   std::vector<Diagnostic>& diagnostics_;
+  const Severity missing_colon_;
   std::vector<Open> open_{};
   YamlNode root_{};
   bool document_seen_{false};
@@ -299,7 +370,7 @@ const YamlNode* YamlNode::find(std::string_view key) const {
   return entry == entries.end() ? nullptr : &entry->value;
 }
 
-YamlTree parse_yaml_tree(std::string_view text, std::string file_name) {
+YamlTree parse_yaml_tree(std::string_view text, std::string file_name, Severity missing_colon) {
   const Source source(text, std::move(file_name));
   YamlTree tree;
   tree.root.at = source.whole_file();
@@ -309,9 +380,9 @@ YamlTree parse_yaml_tree(std::string_view text, std::string file_name) {
     tree.diagnostics.push_back(*std::move(defect));
     return tree;
   }
-  TreeBuilder builder(source, tree.diagnostics);
+  TreeBuilder builder(source, tree.diagnostics, missing_colon);
   try {
-    std::istringstream stream{std::string(source.text())};
+    std::istringstream stream{hide_surrogate_pairs(std::string(source.text()))};
     YAML::Parser parser(stream);
     while (parser.HandleNextDocument(builder)) {
     }

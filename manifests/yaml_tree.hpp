@@ -45,8 +45,10 @@ struct YamlTree {
   [[nodiscard]] bool ok() const { return !has_errors(diagnostics); }
 };
 
-// Does not throw. After a syntax error, the root holds what was parsed before it.
-[[nodiscard]] YamlTree parse_yaml_tree(std::string_view text, std::string file_name);
+// Does not throw. After a syntax error, the root holds what was parsed before it. `missing_colon`
+// applies to a last line without a colon, which becomes a key without a value.
+[[nodiscard]] YamlTree parse_yaml_tree(std::string_view text, std::string file_name,
+                                       Severity missing_colon = Severity::error);
 
 // Converts a node to a Value. A plain scalar is a boolean (true, false), a number (decimal, 0x1f,
 // 0o17, 1.5, 1e3) or else a string, such as `yes`, `10.0.0.1` and `5s`. An ambiguous leading zero,

@@ -459,7 +459,9 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
     read.diagnostics.push_back(manifests::error_at({file_name, 0, 0}, "type.yaml", "required"));
     return read;
   }
-  manifests::YamlTree tree = manifests::parse_yaml_tree(text->second, file_name);
+  // The catalog may hold a type whose last line lacks its colon, and that type must stay readable.
+  manifests::YamlTree tree =
+      manifests::parse_yaml_tree(text->second, file_name, manifests::Severity::warning);
   TypeFields fields(files, std::move(tree.diagnostics));
   const YamlNode& root = tree.root;
   Type type;

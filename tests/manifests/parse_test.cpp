@@ -129,6 +129,35 @@ TEST(Value, EqualityIgnoresOnlyPositions) {
   EXPECT_NE(Value{3.0}, Value{std::int64_t{3}});
 }
 
+TEST(YamlTree, DecodesSurrogatePairsOnlyInDoubleQuotes) {
+  const YamlTree tree = parse_yaml_tree(R"(a: ["x\ud83d\ude00\uD83D\uDE00y", &n "\\\ud83d\ude00",
+  "\\ud83d\\ude00", '\ud83d\ude00', \ud83d\ude00]
+b: |-
+  "\ud83d\ude00"
+c: {"\ud83d\ude00": x}
+)",
+                                        "f.yaml");
+  ASSERT_TRUE(tree.ok()) << to_string(tree.diagnostics.at(0));
+  std::vector<std::string> texts;
+  for (const YamlNode& child : tree.root.find("a")->children) texts.push_back(child.text);
+  const std::string emoji = "\U0001F600", escapes = R"(\ud83d\ude00)";
+  EXPECT_EQ(texts,
+            (std::vector{"x" + emoji + emoji + "y", "\\" + emoji, escapes, escapes, escapes}));
+  EXPECT_EQ(tree.root.find("b")->text, '"' + escapes + '"');
+  EXPECT_EQ(tree.root.find("c")->find(emoji)->at.column, 21);
+  for (const char* half : {R"(a: "\ud83d")", R"(a: "\ude00\ud83d")", R"(a: "\\ud83d\ude00")"})
+    EXPECT_FALSE(parse_yaml_tree(half, "f.yaml").ok()) << half;
+}
+
+TEST(YamlTree, RefusesALastLineWithoutAColon) {
+  for (const char* text : {"a: 1\nb", "a: 1\nb\n", "a: 1\r\nb c\r\n\r\n", "a:\n  b: 1\n  c\n",
+                           "a: 1\n'b'", "a: 1\nb # note\n", "- a: 1\n  b\n"}) {
+    EXPECT_FALSE(parse_yaml_tree(text, "f.yaml").ok()) << text;
+  }
+  for (const char* text : {"a: 1\nb:", "a:\nb:\n", "a: {b, c}", "a: 1\n? b\n", "a: x\n  y\n", "a"})
+    EXPECT_TRUE(parse_yaml_tree(text, "f.yaml").ok()) << text;
+}
+
 TEST(YamlTree, HasKindsQuotesAndPositions) {
   const YamlTree tree = parse_yaml_tree("a: 'x'\nb:\n  - y\n  - ~\n", "f.yaml");
   ASSERT_TRUE(tree.ok());

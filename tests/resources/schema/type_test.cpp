@@ -32,6 +32,13 @@ std::string errors_of(const std::string& yaml, std::map<std::string, std::string
   return text;
 }
 
+TEST(Type, AStoredTypeWithoutItsLastColonStaysReadable) {
+  const TypeRead read = read_type({{"type.yaml", "type: a\nroles: {b: {}}\nsummary\n"}}, "t");
+  EXPECT_TRUE(read.type);
+  ASSERT_EQ(read.diagnostics.size(), 1U);
+  EXPECT_TRUE(to_string(read.diagnostics[0]).contains("line without ':'"));
+}
+
 TEST(Type, BuiltInTypesLoad) {
   for (const char* name : {"web", "torque", "appscale"}) {
     EXPECT_EQ(built_in(name).name, name);
