@@ -43,8 +43,14 @@ int answer_prompts(int count, const pam_message** prompts, pam_response** respon
 // The agent delays all refusals alike, without occupying a process.
 void skip_delay(int, unsigned, void*) {}
 
-// Returns PAM's status. A module may change `credentials.user`.
-int authenticate(Credentials& credentials) {
+// sssd-ad(5): a service that is not mapped to a logon right of the group policy is denied.
+constexpr const char* denied_account_advice =
+    " by the account rules, although the password is right; for Active Directory, set "
+    "`ad_gpo_map_remote_interactive = +cierzo` in sssd.conf";
+
+// Returns PAM's status. A module may change `credentials.user`. `advice` continues the status'
+// text.
+int authenticate(Credentials& credentials, const char*& advice) {
   constexpr int flags = PAM_SILENT | PAM_DISALLOW_NULL_AUTHTOK;
   const pam_conv conversation{answer_prompts, &credentials};
   pam_handle_t* pam = nullptr;
@@ -53,7 +59,10 @@ int authenticate(Credentials& credentials) {
   ::pam_set_item(pam, PAM_FAIL_DELAY, reinterpret_cast<const void*>(skip_delay));
   status = ::pam_set_item(pam, PAM_RHOST, credentials.address.c_str());
   if (status == PAM_SUCCESS) status = ::pam_authenticate(pam, flags);
-  if (status == PAM_SUCCESS) status = ::pam_acct_mgmt(pam, flags);
+  if (status == PAM_SUCCESS) {
+    status = ::pam_acct_mgmt(pam, flags);
+    if (status == PAM_PERM_DENIED) advice = denied_account_advice;
+  }
   const void* user = nullptr;
   if (status == PAM_SUCCESS) status = ::pam_get_item(pam, PAM_USER, &user);
   if (user != nullptr) credentials.user = static_cast<const char*>(user);
@@ -88,10 +97,12 @@ int run_pam_child() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::dup2(null, stream) < 0) return EXIT_FAILURE;
   }
-  int status = authenticate(credentials);
+  const char* advice = "";
+  int status = authenticate(credentials, advice);
   const std::string account = status == PAM_SUCCESS ? describe_account(credentials.user) : "";
   if (status == PAM_SUCCESS && account.empty()) status = PAM_USER_UNKNOWN;
-  ::dprintf(result, "\n%s\n", account.empty() ? ::pam_strerror(nullptr, status) : account.c_str());
+  ::dprintf(result, "\n%s%s\n", account.empty() ? ::pam_strerror(nullptr, status) : account.c_str(),
+            advice);
   return account.empty() ? exit_refused : EXIT_SUCCESS;
 }
 

@@ -90,6 +90,15 @@ def test_all_refusals_of_accounts_look_alike(host):
     assert answers == [(401, answers[0][1])] * 4
 
 
+def test_the_log_says_how_to_admit_an_account_that_sssd_denies(host):
+    advice = "ad_gpo_map_remote_interactive = +cierzo"
+    before = host.log().count(advice)
+    assert log_in(host, "disabled", "wrong", "127.0.0.8")[0] == 401
+    assert host.log().count(advice) == before
+    assert log_in(host, "disabled", source="127.0.0.8")[0] == 401
+    assert host.log().count(advice) == before + 1
+
+
 def test_guessing_is_limited_and_locks_out_no_other_address(host):
     statuses = at_once(lambda guess: log_in(host, "admin", str(guess), "127.0.0.9")[0], range(30))
     assert sorted(statuses) == [401] * 5 + [429] * 25
