@@ -17,6 +17,7 @@
 #include <tuple>
 
 #include "resources/model/storage/disk_health.hpp"
+#include "resources/os/block_counters.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/unique_fd.hpp"
 #include "resources/storage/local/storage_classes.hpp"
@@ -85,14 +86,10 @@ void read_block_back(const std::string& path) {
   }
 }
 
-// See Documentation/block/stat.rst of Linux. Discards count as writes.
 Counters read_counters(const fs::path& device) {
-  std::array<std::uint64_t, 12> field{};
-  std::ifstream file(device / "stat");
-  for (std::uint64_t& counter : field) file >> counter;
-  const std::uint64_t writes = field[4] + field[11];
-  return {writes, field[0] + writes, (field[2] + field[6]) * 512,
-          std::chrono::milliseconds(static_cast<std::int64_t>(field[9]))};
+  const BlockCounters all = read_block_counters(device);
+  return {all.writes, all.reads + all.writes, all.read_bytes + all.written_bytes,
+          std::chrono::milliseconds(static_cast<std::int64_t>(all.active_ms))};
 }
 
 // Other partitions, other logical volumes and a RAID check load the same drives.

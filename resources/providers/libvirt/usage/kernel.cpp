@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "resources/common/text.hpp"
+#include "resources/os/block_counters.hpp"
 #include "resources/os/files.hpp"
 
 namespace cierzo::libvirt {
@@ -85,14 +86,12 @@ UsageReadings KernelUsage::read_host() const {
 }
 
 void KernelUsage::add_host_disks(UsageReading& reading) const {
-  constexpr double bytes_per_sector = 512;  // Whatever the sectors of the device are.
   for (const auto& disk : try_list_directory(root_ + "/sys/block")) {
     // The paths to an NVMe namespace are hidden devices, which repeat its traffic.
     if (!has_sysfs_entry(disk, "device") || kernel_text(disk / "hidden").starts_with('1')) continue;
-    const auto numbers = numbers_at(kernel_text(disk / "stat"), 0);
-    if (numbers.size() <= 6) continue;
-    add_to_figure(reading, Figure::disk_read, numbers[2] * bytes_per_sector);
-    add_to_figure(reading, Figure::disk_write, numbers[6] * bytes_per_sector);
+    const BlockCounters counters = read_block_counters(disk, root_ + "/sys/block");
+    add_to_figure(reading, Figure::disk_read, static_cast<double>(counters.read_bytes));
+    add_to_figure(reading, Figure::disk_write, static_cast<double>(counters.written_bytes));
     add_to_origin(reading, disk);
   }
 }
