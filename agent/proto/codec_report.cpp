@@ -195,6 +195,7 @@ void describe(Table<HostCapacity>& table) {
   table.add("disk_free_bytes", &HostCapacity::disk_free_bytes);
   table.add("classes", &HostCapacity::classes);
   table.add("vm_overhead_kib", &HostCapacity::vm_overhead_kib);
+  table.add("huge_pages_free_kib", &HostCapacity::huge_pages_free_kib);
 }
 
 void describe(Table<ImageCopy>& table) {

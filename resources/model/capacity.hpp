@@ -31,6 +31,7 @@ struct HostCapacity {
   std::uint64_t disk_total_bytes = 0, disk_free_bytes = 0;  // The default class; see ClassCapacity.
   std::vector<ClassCapacity> classes{};  // All storage classes, or none if it has only the default.
   std::uint64_t vm_overhead_kib = 0;     // Share::vm_overhead_kib
+  std::uint64_t huge_pages_free_kib = 0;  // Of all page sizes. It is not part of the free memory.
 
   [[nodiscard]] bool has_class(const std::string& name) const {
     return name.empty() || std::ranges::count(classes, name, &ClassCapacity::name) > 0;

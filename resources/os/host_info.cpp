@@ -19,16 +19,6 @@
 
 namespace cierzo {
 
-std::uint64_t memory_available_kib() {
-  std::ifstream in("/proc/meminfo");
-  std::string word;
-  std::uint64_t value = 0;
-  while (in >> word) {
-    if (word == "MemAvailable:" && in >> value) return value;
-  }
-  return 0;
-}
-
 bool has_free_descriptors(int count) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return true;

@@ -8,9 +8,6 @@
 
 namespace cierzo {
 
-// MemAvailable of /proc/meminfo, or 0 if it cannot be read.
-[[nodiscard]] std::uint64_t memory_available_kib();
-
 // Returns true if this process can open `count` more files. It opens none to find out.
 [[nodiscard]] bool has_free_descriptors(int count);
 

@@ -22,7 +22,7 @@ class TrialPlacements {
     FreeCapacity* capacity = ledger_.of(host.id);
     if (!capacity) return;
     saved_.try_emplace(capacity, *capacity);
-    capacity->take(instance.memory_kib, instance.vcpus, host.capacity.vm_overhead_kib);
+    capacity->take(instance, host.capacity.vm_overhead_kib);
   }
 
   // Returns the instances that have found a host.

@@ -108,6 +108,11 @@ std::string uplink_problem(const PlacementRequest& request, const HostView& host
   return flees && state.suspect ? "has recently had a network fault too" : "";
 }
 
+bool uses_huge_pages(const Instance& instance) {
+  return std::ranges::contains(instance.requirements, Requirement::Kind::huge_pages,
+                               &Requirement::kind);
+}
+
 std::uint64_t usable_memory(const FreeCapacity& capacity, bool spares_claims) {
   const std::uint64_t claimed = spares_claims ? capacity.memory_claimed_kib : 0;
   return capacity.memory_free_kib - std::min(capacity.memory_free_kib, claimed);
@@ -119,7 +124,7 @@ int usable_cpus(const FreeCapacity& capacity, bool spares_claims) {
 
 // Like capacity_problem(), without the cost of its text.
 bool fits(const FreeCapacity& capacity, const Instance& instance, bool spares_claims) {
-  return usable_memory(capacity, spares_claims) >= instance.memory_kib &&
+  return usable_memory(capacity, spares_claims) >= capacity.ordinary_memory_kib(instance) &&
          usable_cpus(capacity, spares_claims) >= instance.vcpus;
 }
 
@@ -127,11 +132,14 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance,
                         bool spares_claims) {
   const std::uint64_t memory_claimed = spares_claims ? capacity.memory_claimed_kib : 0;
   const std::uint64_t memory = usable_memory(capacity, spares_claims);
-  if (memory < instance.memory_kib) {
+  if (memory < capacity.ordinary_memory_kib(instance)) {
     // The host's reserved memory is mentioned only if it makes the difference.
     return {ReasonCode::insufficient_capacity,
-            "has " + mebibytes(memory) + " of free memory but the VM needs " +
-                mebibytes(instance.memory_kib) +
+            "has " + mebibytes(memory) + " of free memory" +
+                (uses_huge_pages(instance)
+                     ? " and " + mebibytes(capacity.huge_pages_free_kib) + " of free huge pages"
+                     : "") +
+                " but the VM needs " + mebibytes(instance.memory_kib) +
                 (capacity.host->capacity.memory_reserved_kib == 0 ||
                          capacity.memory_returning_kib < memory_claimed + instance.memory_kib
                      ? ""
@@ -149,7 +157,8 @@ Reason capacity_problem(const FreeCapacity& capacity, const Instance& instance,
 
 bool displaces_standby(const FreeCapacity& capacity, const Instance& instance) {
   return capacity.memory_for_standbys_kib > 0 &&
-         capacity.memory_free_kib < capacity.memory_for_standbys_kib + instance.memory_kib;
+         capacity.memory_free_kib <
+             capacity.memory_for_standbys_kib + capacity.ordinary_memory_kib(instance);
 }
 
 // Returns the host's capacity, with the part of its reserve that this request may use.
@@ -341,6 +350,26 @@ void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus, std::uint64_t o
   hold(reserve);
 }
 
+std::uint64_t FreeCapacity::ordinary_memory_kib(const Instance& instance) const {
+  const bool is_in_pool = instance.memory_kib <= huge_pages_free_kib && uses_huge_pages(instance);
+  return is_in_pool ? 0 : instance.memory_kib;
+}
+
+void FreeCapacity::take(const Instance& instance, std::uint64_t overhead_kib) {
+  const std::uint64_t ordinary_kib = ordinary_memory_kib(instance);
+  huge_pages_free_kib -= instance.memory_kib - ordinary_kib;
+  take(ordinary_kib, instance.vcpus, overhead_kib);
+}
+
+void FreeCapacity::give_back(const Instance& instance, std::uint64_t overhead_kib) {
+  // Only the pages that this plan has taken are known to return to the pool.
+  const bool is_from_pool =
+      huge_pages_free_kib + instance.memory_kib <= host->capacity.huge_pages_free_kib &&
+      uses_huge_pages(instance);
+  if (is_from_pool) huge_pages_free_kib += instance.memory_kib;
+  give_back(is_from_pool ? 0 : instance.memory_kib, instance.vcpus, overhead_kib);
+}
+
 std::uint64_t FreeCapacity::disk_free_bytes(const std::string& storage_class) const {
   return host->capacity.space_of(storage_class).free_bytes -
          value_or(disk_taken_bytes, storage_class);
@@ -369,6 +398,7 @@ FreeCapacity reported_capacity(const HostView& host) {
   capacity.memory_free_kib = host.capacity.memory_free_kib;
   capacity.memory_returning_kib =
       std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
+  capacity.huge_pages_free_kib = host.capacity.huge_pages_free_kib;
   capacity.cpus_free = host.capacity.cpus_free;
   return capacity;
 }
@@ -595,7 +625,7 @@ void CapacityLedger::take(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   if (clear_reserved(id, instance.name)) update_reserve(id);
-  capacity->take(instance.memory_kib, instance.vcpus, capacity->host->capacity.vm_overhead_kib);
+  capacity->take(instance, capacity->host->capacity.vm_overhead_kib);
   take_disk_space(id, instance.storage_class, disk_needed(instance, id));
   affinity_.put(id, instance);
 }
@@ -603,8 +633,7 @@ void CapacityLedger::take(HostId id, const Instance& instance) {
 void CapacityLedger::give_back(HostId id, const Instance& instance) {
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
-  capacity->give_back(instance.memory_kib, instance.vcpus,
-                      capacity->host->capacity.vm_overhead_kib);
+  capacity->give_back(instance, capacity->host->capacity.vm_overhead_kib);
   if (std::uint64_t* taken = find_value(capacity->disk_taken_bytes, instance.storage_class))
     *taken -= std::min(*taken, disk_needed(instance, id));
   affinity_.remove(id, instance);
@@ -614,7 +643,7 @@ void CapacityLedger::protect_from_dependents(HostId id, const Instance& instance
   FreeCapacity* capacity = of(id);
   if (!capacity) return;
   has_claims_ = true;
-  capacity->memory_claimed_kib += instance.memory_kib;
+  capacity->memory_claimed_kib += capacity->ordinary_memory_kib(instance);
   capacity->cpus_claimed += instance.vcpus;
 }
 

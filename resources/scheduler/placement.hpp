@@ -38,7 +38,11 @@ struct FreeCapacity {
   // The part of the free memory that standbys without a replica occupy. Only new VMs are kept from
   // using it.
   std::uint64_t memory_for_standbys_kib = 0;
+  std::uint64_t huge_pages_free_kib = 0;  // See HostCapacity.
 
+  // Returns how much of the free memory a VM of the instance needs: none if it fits into the free
+  // huge pages. Otherwise it needs all of its memory, because the kernel may add pages on demand.
+  [[nodiscard]] std::uint64_t ordinary_memory_kib(const Instance& instance) const;
   // Returns the free space of a storage class. The result is meaningless if the size of the class
   // is unknown.
   [[nodiscard]] std::uint64_t disk_free_bytes(const std::string& storage_class) const;
@@ -46,6 +50,9 @@ struct FreeCapacity {
   // which does not count against a VM that restarts on this host.
   void take(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
   void give_back(std::uint64_t memory_kib, int cpus, std::uint64_t overhead_kib = 0);
+  // The same for a VM of the instance, which may use huge pages.
+  void take(const Instance& instance, std::uint64_t overhead_kib = 0);
+  void give_back(const Instance& instance, std::uint64_t overhead_kib = 0);
   // Sets the failover capacity to reserve (`held`), and returns its former value.
   Footprint hold(Footprint wanted);
   // Returns a copy that reserves only `wanted` as failover capacity.

@@ -142,8 +142,8 @@ ReplicaPlacement place_replica(const ReplicaRequest& request, const CapacityLedg
     }
     const bool lacks_space = lacks_replica_space(request, capacity, 0);
     const bool is_last_resort = host.degraded && !request.tolerated.contains(host.id);
-    const bool lacks_capacity =
-        usable.memory_free_kib < instance.memory_kib || usable.cpus_free < instance.vcpus;
+    const bool lacks_capacity = usable.memory_free_kib < usable.ordinary_memory_kib(instance) ||
+                                usable.cpus_free < instance.vcpus;
     const bool is_beside_copy = shares_zone(host, *request.primary) ||
                                 (!host.zone.empty() && request.zones.contains(host.zone));
     const std::uint32_t turn =  // The unsigned difference wraps around.

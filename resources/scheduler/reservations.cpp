@@ -61,7 +61,7 @@ const std::map<HostId, int>& Reservations::siblings(std::size_t resource, const 
 }
 
 void Reservations::reserve_for_restart(HostId on, const Instance& instance) {
-  ledger_.of(on)->take(instance.memory_kib, instance.vcpus);
+  ledger_.of(on)->take(instance);
   homes_[instance.name] = {on, &instance};
 }
 
@@ -69,7 +69,7 @@ void Reservations::release_restart_reservation(const InstanceName& name) {
   const auto home = homes_.find(name);
   if (home == homes_.end()) return;
   const auto [on, instance] = home->second;
-  ledger_.of(on)->give_back(instance->memory_kib, instance->vcpus);
+  ledger_.of(on)->give_back(*instance);
   homes_.erase(home);
 }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "resources/model/storage/metadata_cache.hpp"
-#include "resources/os/host_info.hpp"
+#include "resources/os/host_memory.hpp"
 #include "resources/providers/libvirt/replication/driver.hpp"
 #include "resources/storage/local/volume_files.hpp"
 
@@ -30,7 +30,7 @@ std::uint64_t disk_caches_kib(const HostPoll& poll, LibvirtReplication& replicat
 void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
                       const std::vector<DomainRow>& rows, std::uint64_t caches_kib) {
   HostCapacity& reported = poll.host.capacity;
-  std::uint64_t overhead_kib = caches_kib;
+  std::uint64_t overhead_kib = caches_kib, physical_kib = 0;
   {
     // The host's size is queried once per connection to libvirtd.
     const std::lock_guard lock(mutex_);
@@ -38,6 +38,7 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     if (read_at_ != opened && virNodeGetInfo(connection.get(), &node_info_) == 0) {
       read_at_ = opened;
     }
+    physical_kib = node_info_.memory;
     const Share share =
         capacity_offered_to_vms(capacity_, node_info_.memory, static_cast<int>(node_info_.cpus));
     reported.memory_total_kib = share.memory_kib;
@@ -58,13 +59,18 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
+  const AvailableMemory kernel = invented_ ? AvailableMemory{} : read_available_memory();
+  reported.huge_pages_free_kib = kernel.huge_pages_kib;
+  // Other VMs cannot use the free huge pages. A configured total may leave them out already.
   const std::uint64_t host_memory = reported.memory_total_kib + reported.memory_reserved_kib;
+  const std::uint64_t not_offered = physical_kib - std::min(physical_kib, host_memory);
+  poll.memory_used_kib += kernel.huge_pages_kib - std::min(kernel.huge_pages_kib, not_offered);
   reported.memory_returning_kib = host_memory - std::min(host_memory, poll.memory_used_kib);
   // QEMU's own memory counts against new VMs, but prevents no restart and no promotion.
   poll.memory_used_kib += overhead_kib;
   if (invented_) return;
   // Report no more than is really free, because other programs use memory too.
-  const auto available = memory_available_kib() + standbys_kib;
+  const auto available = kernel.ordinary_kib + standbys_kib;
   reported.memory_returning_kib = std::min(reported.memory_returning_kib, available);
   if (reported.memory_total_kib > available) {
     poll.memory_used_kib = std::max(poll.memory_used_kib, reported.memory_total_kib - available);

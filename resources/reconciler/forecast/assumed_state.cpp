@@ -208,7 +208,8 @@ void AssumedState::start_vm(HostView& host, const StartVm& start) {
       !entry.has_local_disk && storage_traits(instance.disk).copied_on_migration;
   entry = std::move(started);
   VmSpec size = instance.spec;
-  size.memory_kib = instance.memory_kib;
+  size.memory_kib = reported_capacity(host).ordinary_memory_kib(instance);
+  edit(host.capacity).huge_pages_free_kib -= instance.memory_kib - size.memory_kib;
   size.vcpus = instance.vcpus;
   count_vm(host, size, true);
   if (takes_space) {

@@ -296,6 +296,48 @@ TEST_F(ReplicaMove, does_not_fill_the_new_host) {
   EXPECT_TRUE(moves_after(0));
 }
 
+class HugePages : public Reserve {
+ protected:
+  // Each VM has 2 GiB, and each host 1 GiB of ordinary memory.
+  void declare_with_huge_pages(int count) {
+    const Read read = read_manifest(
+        "generic: {huge: {ensure: running, vm_mem: 2G, vm_domain: /huge.xml, vm: {image: vm.qcow2, "
+        "ips: 10.0.9.1-10.0.9." +
+            std::to_string(count) + "}}}",
+        "r.yaml",
+        {{"/huge.xml",
+          "<domain type='kvm'><memoryBacking><hugepages/></memoryBacking><devices/></domain>"}});
+    ASSERT_TRUE(read.resource) << testing::PrintToString(read.messages);
+    fake.declare(std::make_shared<Resource>(*read.resource),
+                 std::make_shared<Type>(*read.own_type));
+  }
+  void add_hosts_with_pools(const std::vector<std::uint64_t>& gib) {
+    for (const std::uint64_t pool : gib) {
+      add_hosts("-", 1);
+      fake.host("node" + std::to_string(hosts)).capacity.huge_pages_free_kib = pool << 20;
+    }
+  }
+  Counts planned_starts() {
+    Counts found(hosts);
+    for (const Action& action : plan(fake.cluster()).actions)
+      found[action.on.value - 1] += std::holds_alternative<StartVm>(action.work);
+    return found;
+  }
+};
+
+TEST_F(HugePages, replace_ordinary_memory_until_they_are_taken) {
+  add_hosts_with_pools({1, 5});
+  declare_with_huge_pages(3);
+  declare(2, "stateful: false");
+  EXPECT_EQ(planned_starts(), (Counts{1, 3}));
+}
+
+TEST_F(HugePages, are_of_no_use_to_other_vms) {
+  add_hosts_with_pools({8});
+  declare(2, "stateful: false");
+  EXPECT_EQ(planned_starts(), Counts{1});
+}
+
 TEST_F(Reserve, promotes_only_what_can_run_after_a_larger_failure) {
   add_hosts("-----", 1);
   declare(1, replicated, "node1, node3");

@@ -9,7 +9,8 @@ constexpr std::uint64_t disk_share_kept_free = 10;  // 1 / 10
 
 // The scheduler checks this too, but its explanations are too costly for every plan.
 bool has_memory_and_cpus(const FreeCapacity& capacity, const Instance& instance) {
-  return capacity.memory_free_kib >= instance.memory_kib && capacity.cpus_free >= instance.vcpus;
+  return capacity.memory_free_kib >= capacity.ordinary_memory_kib(instance) &&
+         capacity.cpus_free >= instance.vcpus;
 }
 
 }  // namespace
@@ -41,7 +42,7 @@ bool FailoverImages::reserve_on_host_with_image(const PlacementRequest& request)
     FreeCapacity left = capacity_after_loss(lost, host->id);
     if (!has_memory_and_cpus(left, instance) || !refusal(request, ctx_.ledger(), left).empty())
       continue;
-    left.take(instance.memory_kib, instance.vcpus);
+    left.take(instance);
     left_[{lost, host->id}] = left;
     return true;
   }
