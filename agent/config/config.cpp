@@ -141,6 +141,7 @@ class Checks {
     http();
     capacity();
     ceph();
+    shutdown_time();
     if (draft_.config.socket.size() > socket_path_max) {
       refuse("socket", "must have at most " + std::to_string(socket_path_max) + " characters");
     }
@@ -230,6 +231,16 @@ class Checks {
         file != device.options.end() && !file->second.starts_with('/')) {
       refuse(path, std::string(fence_password_file) + ": must be an absolute path");
     }
+  }
+
+  // systemd forces a reboot or poweroff after 30 minutes, and guests have 5 of them by default.
+  void shutdown_time() {
+    if (draft_.config.shutdown_migration_time < std::chrono::minutes(25)) return;
+    const std::string path = "migration.shutdown_time";
+    errors_.push_back(manifests::warning(
+        position(path), path,
+        "systemd kills the remaining VMs 30 minutes into a shutdown; lower this time, or raise "
+        "JobTimeoutSec of reboot.target and poweroff.target"));
   }
 
   void voters() {
