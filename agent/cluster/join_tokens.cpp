@@ -11,6 +11,7 @@
 #include "agent/proto/api.pb.h"
 #include "resources/common/lookup.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/common/socket_address.hpp"
 
 namespace cierzo {
 namespace {
@@ -43,7 +44,7 @@ std::optional<JoinDecision> check_request(const api::JoinRequest& request,
   if (const auto problem = zone_error(request.zone(), members.all()))
     return refuse(*problem, "choose a valid zone: agentctl host join --zone ZONE");
   const auto endpoint = endpoint_of(request.address());
-  if (!endpoint) {
+  if (!endpoint || is_wildcard_address(host_of(*endpoint))) {
     return refuse("address: '" + request.address() + "' is not a valid address",
                   "give this host's address: agentctl host join --address ADDRESS[:PORT]");
   }

@@ -5,6 +5,7 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
+#include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 
 namespace cierzo {
@@ -47,7 +48,9 @@ std::optional<std::string> endpoint_of(std::string_view address) {
                           : host == "*" || manifests::is_alnum_or(host, ".-_");
   if (!known) return std::nullopt;
   const std::string number = port.empty() ? std::to_string(default_port) : std::string(port);
-  const std::string name = ipv6 ? "[" + std::string(host) + "]" : std::string(host);
+  const auto numeric = parse_address(host);
+  const std::string canonical = numeric ? numeric->text() : std::string(host);
+  const std::string name = ipv6 ? "[" + canonical + "]" : canonical;
   return std::string(scheme) + name + ":" + number;
 }
 

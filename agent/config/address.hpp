@@ -12,7 +12,8 @@ inline constexpr int default_port = 7400;
 inline constexpr std::size_t links_max = 8;
 
 // Returns an endpoint such as "tcp://10.77.0.11:7400", or nothing for an invalid address. Accepts
-// "10.77.0.11", "10.77.0.11:7400", "tcp://node1:7400", "[::1]:7400", "::1" and "*:7400".
+// "10.77.0.11", "10.77.0.11:7400", "tcp://node1:7400", "[::1]:7400", "::1" and "*:7400". All
+// spellings of an IPv6 address give the same endpoint.
 [[nodiscard]] std::optional<std::string> endpoint_of(std::string_view address);
 
 // Returns the endpoint without scheme, port and brackets, such as "10.77.0.11".

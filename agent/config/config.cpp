@@ -14,6 +14,7 @@
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/common/socket_address.hpp"
 #include "resources/common/units.hpp"
 #include "resources/model/network/settings.hpp"
 
@@ -164,8 +165,10 @@ class Checks {
 
   void address(const std::string& path, const std::string& text, bool listening) {
     const auto endpoint = endpoint_of(text);
-    const bool usable =
-        endpoint && (listening || (host_of(*endpoint) != "*" && !endpoint->ends_with(":0")));
+    const std::string host = host_of(endpoint.value_or(""));
+    // With 0.0.0.0, each of the other hosts would connect to itself.
+    const bool is_wildcard = host == "*" || (draft_.hosts.size() > 1 && is_wildcard_address(host));
+    const bool usable = endpoint && (listening || (!is_wildcard && !endpoint->ends_with(":0")));
     if (!usable)
       refuse(path,
              "must be ADDRESS[:PORT], such as 10.77.0.11 or [fd00::1]:7400, got '" + text + "'");

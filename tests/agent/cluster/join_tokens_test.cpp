@@ -98,6 +98,15 @@ TEST_F(Joining, a_token_makes_a_host_a_non_voter_and_returns_the_settings) {
   EXPECT_EQ(catalog_.entries.at(vote_key(HostId{2})), host_key_) << "it waits for its vote";
 }
 
+TEST_F(Joining, a_wildcard_is_not_the_address_of_a_host) {
+  const std::string invitation = invite();
+  for (const char* wildcard : {"0.0.0.0", "[0::0]:7400"}) {
+    expect_refused(post("/v1/cluster/join",
+                        test::json<api::JoinRequest>(invitation, "node2", wildcard, host_key_)),
+                   "is not a valid address");
+  }
+}
+
 TEST_F(Joining, a_host_must_support_the_format_level_and_keeps_its_token) {
   catalog_.entries[election::format_level_key] = "2";
   auto request = std::get<api::JoinRequest>(api::from_json<api::JoinRequest>(
