@@ -530,7 +530,7 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
   for (const HostConfig& host : config.hosts) {
     if (!host.fence) continue;
     if (host.fence->agent.starts_with('/')) need("hosts[].fence.agent", host.fence->agent, false);
-    for (const char* option : {"passwd_file", "passwd_script"}) {
+    for (const char* option : {"passwd_file", "passwd_script", "community_file"}) {
       const auto file = host.fence->options.find(option);
       if (file != host.fence->options.end()) {
         need("hosts[].fence.options." + std::string(option), file->second, false);

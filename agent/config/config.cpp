@@ -220,9 +220,11 @@ class Checks {
   void fence(const std::string& path, const FenceDevice& device) {
     for (const auto& [option, value] : device.options) {
       if (is_fence_secret(option)) {
-        refuse(path, option +
-                         ": secrets are not allowed in this file. Put the secret in a file that "
-                         "only root can read, and set passwd_file or passwd_script");
+        refuse(path,
+               option +
+                   ": secrets are not allowed in this file. Put the secret in a file that "
+                   "only root can read, and set " +
+                   (option == "community" ? "community_file" : "passwd_file or passwd_script"));
       }
       // Each option becomes one line of the fence agent's input.
       const bool one_line = (option + value).find_first_of("\n\r") == std::string::npos;
@@ -230,9 +232,10 @@ class Checks {
         refuse(path, option + (one_line ? ": is set by Cierzo; remove it"
                                         : ": must not contain a line break"));
     }
-    if (const auto file = device.options.find(fence_password_file);
-        file != device.options.end() && !file->second.starts_with('/')) {
-      refuse(path, std::string(fence_password_file) + ": must be an absolute path");
+    for (const FenceSecretFile& kind : fence_secret_files) {
+      const auto file = device.options.find(kind.option);
+      if (file != device.options.end() && !file->second.starts_with('/'))
+        refuse(path, file->first + ": must be an absolute path");
     }
   }
 

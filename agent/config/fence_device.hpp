@@ -10,8 +10,13 @@ struct FenceDevice {
   std::map<std::string, std::string> options;  // Never contains `action` or a secret.
 };
 
-// The option that names the password file. The file is read for each fencing attempt.
-inline constexpr const char* fence_password_file = "passwd_file";
+// An option of Cierzo that names a file with a secret. The file is read for each fencing attempt,
+// and the fence agent gets its first line as `agent_option`.
+struct FenceSecretFile {
+  const char *option, *agent_option, *noun;
+};
+inline constexpr FenceSecretFile fence_secret_files[] = {
+    {"passwd_file", "passwd", "password"}, {"community_file", "community", "SNMP community"}};
 
 // Returns whether the option's value is a secret, which must not be in the configuration file.
 [[nodiscard]] inline bool is_fence_secret(const std::string& option) {

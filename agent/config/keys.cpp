@@ -134,7 +134,8 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { set_if_valid(f.text(), fence_of(d).agent); }},
       {"hosts[].fence.options", "none",
        "The options of the fence agent, such as `{ip: 192.0.2.21, username: cierzo}`. Give the "
-       "password through `passwd_file` or `passwd_script`.",
+       "password through `passwd_file` or `passwd_script`, and an SNMP community through "
+       "`community_file`.",
        [](Draft& d, const Field& f) { fence_of(d).options = f.mapping(); }},
       {"hosts[].witness", "false",
        "Whether the host is a witness, a voter that runs no VMs and needs no libvirt. A witness "

@@ -20,10 +20,16 @@ constexpr Duration off_limit = 60s, status_limit = 20s;
 constexpr int status_off = 2;
 constexpr Backoff fence_backoff{5s, 5min};
 
-// Hides the password, since devices often echo their input.
+// Hides the secrets, since devices often echo their input.
 std::string failure_message(const FenceDevice& device, const std::string& action,
-                            const ProgramResult& end, const std::string& password) {
-  const std::string output = brief(redact(end.output, password));
+                            const ProgramResult& end, const FenceSecrets& secrets) {
+  std::string output = end.output;
+  // The longer secret comes first, because it may contain the other.
+  std::vector<std::string> values;
+  for (const auto& [option, value] : secrets) values.push_back(value);
+  std::ranges::sort(values, std::ranges::greater{}, &std::string::size);
+  for (const std::string& value : values) output = redact(std::move(output), value);
+  output = brief(output);
   return device.agent + " action=" + action + ": " +
          (output.empty() ? "exit status " + std::to_string(end.status) : output);
 }
@@ -31,34 +37,39 @@ std::string failure_message(const FenceDevice& device, const std::string& action
 }  // namespace
 
 std::string fence_input(const FenceDevice& device, const std::string& action,
-                        const std::string& password) {
+                        const FenceSecrets& secrets) {
   std::string input = "action=" + action + "\n";
   for (const auto& [key, value] : device.options) {
-    if (key != fence_password_file) input += key + "=" + value + "\n";
+    if (!std::ranges::contains(fence_secret_files, key, &FenceSecretFile::option))
+      input += key + "=" + value + "\n";
   }
-  if (!password.empty()) input += "passwd=" + password + "\n";
+  for (const auto& [key, value] : secrets) input += key + "=" + value + "\n";
   return input;
 }
 
 FenceResult run_fence(const FenceDevice& device) {
-  std::string password;
-  if (const auto file = device.options.find(fence_password_file); file != device.options.end()) {
+  FenceSecrets secrets;
+  for (const FenceSecretFile& kind : fence_secret_files) {
+    const auto file = device.options.find(kind.option);
+    if (file == device.options.end()) continue;
     errno = 0;
-    std::ifstream in(file->second);
-    if (!std::getline(in, password) || password.empty()) {
-      return {false, file->second + (errno != 0 ? " cannot be read: " + std::string(strerror(errno))
-                                                : ": its first line must be the password")};
-    }
+    std::string& secret = secrets[kind.agent_option];
+    std::getline(std::ifstream(file->second), secret);
+    if (secret.ends_with('\r')) secret.pop_back();
+    if (!secret.empty()) continue;
+    return {false,
+            file->second + (errno != 0 ? " cannot be read: " + std::string(strerror(errno))
+                                       : ": its first line must be the " + std::string(kind.noun))};
   }
   const auto run = [&](const char* action, Duration limit) {
-    return run_program({device.agent}, limit, fence_input(device, action, password));
+    return run_program({device.agent}, limit, fence_input(device, action, secrets));
   };
   const ProgramResult off = run("off", off_limit);
-  if (!off.ok) return {false, failure_message(device, "off", off, password)};
+  if (!off.ok) return {false, failure_message(device, "off", off, secrets)};
   const ProgramResult status = run("status", status_limit);
   if (status.status == status_off) return {true, {}};
   if (status.ok) return {false, device.agent + " reports that the host is still on"};
-  return {false, failure_message(device, "status", status, password)};
+  return {false, failure_message(device, "status", status, secrets)};
 }
 
 Duration fence_retry_delay(int tries) { return fence_backoff.after(std::max(tries, 1)); }

@@ -14,9 +14,11 @@
 
 namespace cierzo {
 
-// Returns the fence agent's input: the action, the options and, if not empty, the password.
+using FenceSecrets = std::map<std::string, std::string>;  // By the fence agent's option.
+
+// Returns the fence agent's input: the action, the options and the secrets.
 [[nodiscard]] std::string fence_input(const FenceDevice& device, const std::string& action,
-                                      const std::string& password);
+                                      const FenceSecrets& secrets);
 
 struct FenceResult {
   bool off = false;   // The fence agent succeeded, and a status query confirmed it.

@@ -165,6 +165,35 @@ TEST(Config, fence_options_are_read_and_secrets_refused) {
             std::string::npos);
 }
 
+TEST(Config, addresses_are_compared_by_value) {
+  const auto with = [](const std::string& second, const std::string& third) {
+    std::string text = cluster();
+    text.replace(text.find("10.77.0.12"), 10, "'" + second + "'");
+    return errors_of(text.replace(text.find("10.77.0.13"), 10, "'" + third + "'"));
+  };
+  EXPECT_TRUE(with("fd00::a", "[FD00:0::0A]:7400").contains("is already used by hosts[1]"));
+  for (const char* wildcard : {"0.0.0.0", "0", "[::]:7400", "0::0"})
+    EXPECT_TRUE(with("10.77.0.12", wildcard).contains("must be ADDRESS[:PORT]")) << wildcard;
+  EXPECT_EQ(errors_of(cluster() + "http: {listen: '[0:0:0:0:0:0:0:1]:99'}\n"), "");
+}
+
+TEST(Config, a_community_is_accepted_only_as_a_file) {
+  const auto with = [](const std::string& options) {
+    std::string text = cluster();
+    return errors_of(text.insert(text.rfind('}'), ", fence: {agent: a, options: " + options + "}"));
+  };
+  EXPECT_EQ(with("{community_file: /etc/cierzo/pdu}"), "");
+  EXPECT_TRUE(with("{community: s3cret}").contains("set community_file"));
+  EXPECT_TRUE(with("{community_file: pdu}").contains("must be an absolute path"));
+}
+
+TEST(Config, a_shutdown_that_systemd_would_cut_short_gets_a_warning) {
+  EXPECT_EQ(errors_of(cluster() + "migration: {shutdown_time: 20m}\n"), "");
+  const ConfigRead got = read(cluster() + "migration: {shutdown_time: 25m}\n");
+  EXPECT_TRUE(got.config);
+  EXPECT_TRUE(errors_of(got).contains("JobTimeoutSec")) << errors_of(got);
+}
+
 TEST(Config, a_setting_of_the_cluster_is_refused_with_its_command) {
   EXPECT_EQ(errors_of(cluster() + "retention: {period: 30d, min_free: 1 GiB}\n"),
             "agentd.yaml:7:13: retention.period: is a setting of the cluster; remove it from this "

@@ -125,9 +125,9 @@ TEST_F(FencerTest, IgnoresTheResultForAHostThatReturned) {
 TEST(FenceInput, HasTheActionTheOptionsAndThePassword) {
   const FenceDevice device{"fence_x",
                            {{"ip", "192.0.2.1"}, {"passwd_file", "/etc/secret"}, {"plug", "4"}}};
-  EXPECT_EQ(fence_input(device, "off", "s3cret"),
+  EXPECT_EQ(fence_input(device, "off", {{"passwd", "s3cret"}}),
             "action=off\nip=192.0.2.1\nplug=4\npasswd=s3cret\n");
-  EXPECT_EQ(fence_input(device, "status", ""), "action=status\nip=192.0.2.1\nplug=4\n");
+  EXPECT_EQ(fence_input(device, "status", {}), "action=status\nip=192.0.2.1\nplug=4\n");
 }
 
 // Runs scripts with the interface of the package fence-agents.
@@ -141,7 +141,7 @@ class RunFenceTest : public testing::Test {
                         << script << "\n";
     std::filesystem::permissions(path, std::filesystem::perms::owner_all);
     std::ofstream(directory_.path + "/secret") << "s3cret\n";
-    return {path, {{"ip", "192.0.2.1"}, {fence_password_file, directory_.path + "/secret"}}};
+    return {path, {{"ip", "192.0.2.1"}, {"passwd_file", directory_.path + "/secret"}}};
   }
   std::string read(const std::string& name) {
     std::ostringstream text;
@@ -166,6 +166,15 @@ TEST_F(RunFenceTest, SucceedsOnlyIfTheDeviceReportsOff) {
   EXPECT_NE(unsure.error.find("action=status: timeout"), std::string::npos) << unsure.error;
 }
 
+TEST_F(RunFenceTest, PassesTheCommunityOfItsFileAndHidesIt) {
+  FenceDevice pdu = device("echo 'no response for s3cret-of-snmp'; exit 1");
+  pdu.options["community_file"] = directory_.path + "/community";
+  std::ofstream(directory_.path + "/community") << "s3cret-of-snmp\r\n";
+  const FenceResult end = run_fence(pdu);
+  EXPECT_EQ(read("read"), "action=off\nip=192.0.2.1\ncommunity=s3cret-of-snmp\npasswd=s3cret\n");
+  EXPECT_TRUE(end.error.ends_with("no response for ***")) << end.error;
+}
+
 TEST_F(RunFenceTest, ASecretMayBeMadeOfAsterisks) {
   const FenceDevice fake = device("echo 'login failed: *'; exit 1");
   std::ofstream(directory_.path + "/secret") << "*\n";
@@ -179,9 +188,9 @@ TEST_F(RunFenceTest, ReportsTheErrorWithoutTheSecret) {
   EXPECT_NE(failed.error.find("action=off: login with *** failed"), std::string::npos)
       << failed.error;
   EXPECT_FALSE(run_fence({"/no/such/fence_program", {}}).off);
-  const FenceResult unread = run_fence({"fence_x", {{fence_password_file, "/no/such/file"}}});
+  const FenceResult unread = run_fence({"fence_x", {{"passwd_file", "/no/such/file"}}});
   EXPECT_NE(unread.error.find("/no/such/file cannot be read"), std::string::npos) << unread.error;
-  const FenceResult empty = run_fence({"fence_x", {{fence_password_file, "/dev/null"}}});
+  const FenceResult empty = run_fence({"fence_x", {{"passwd_file", "/dev/null"}}});
   EXPECT_EQ(empty.error, "/dev/null: its first line must be the password");
 }
 
