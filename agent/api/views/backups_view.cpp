@@ -71,7 +71,8 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
       policy && !policy->at.empty() && !minute_of_week(policy->time_zone, now)) {
     add_problem("time-zone", "the leader lacks the time zone " + policy->time_zone + ", so " +
                                  name +
-                                 " is backed up by UTC; install the package tzdata on every voter");
+                                 " is backed up by UTC; install the packages tzdata and, on Debian "
+                                 "13, tzdata-legacy on every voter");
   }
   if (history.latest_time() > now + clock_tolerance) {
     add_problem("clock",

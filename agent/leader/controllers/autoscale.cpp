@@ -175,7 +175,7 @@ class AutoscaleController final : public Controller {
       const auto minute = minute_of_week(window.time_zone, host_.wall_seconds());
       if (!minute) {
         problem = context_.config.name + " lacks the time zone " + window.time_zone +
-                  "; install tzdata and restart its agent";
+                  "; install tzdata and, on Debian 13, tzdata-legacy, and restart its agent";
       }
       if (!minute || is_open(window, *minute)) minimum = std::max(minimum, window.min);
     }
