@@ -1,10 +1,12 @@
 #include "agent/notify/curl_sender.hpp"
 
 #include <curl/curl.h>
+#include <netdb.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include <array>
+#include <climits>
 #include <string_view>
 
 #include "monitor/notifications/target.hpp"
@@ -14,6 +16,12 @@ namespace cierzo::notify {
 namespace {
 
 constexpr long connect_limit_ms = 15'000;
+// libcurl uses only the first mechanism of its own order that the server offers. For a user with a
+// domain that is Kerberos, which needs a ticket and not a password. A password always has TLS, so
+// the simple mechanisms come first.
+constexpr const char* simple_logins = "AUTH=PLAIN;AUTH=LOGIN";
+constexpr const char* other_logins =
+    "AUTH=SCRAM-SHA-256;AUTH=SCRAM-SHA-1;AUTH=DIGEST-MD5;AUTH=CRAM-MD5;AUTH=NTLM";
 
 using CurlList = std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)>;
 
@@ -36,10 +44,36 @@ int abort_if_stopped(void* is_stopped, curl_off_t, curl_off_t, curl_off_t, curl_
   return static_cast<std::atomic<bool>*>(is_stopped)->load() ? 1 : 0;
 }
 
+// Returns this host's name for EHLO. Many relays refuse one without a domain, so a host for which
+// `hostname --fqdn` finds none borrows the sender's.
+std::string full_host_name(const Target& target) {
+  std::array<char, HOST_NAME_MAX + 1> buffer{};
+  ::gethostname(buffer.data(), buffer.size() - 1);
+  const std::string own = buffer.data();
+  if (own.contains('.')) return own;
+  addrinfo wanted{}, *found = nullptr;
+  wanted.ai_flags = AI_CANONNAME;
+  std::string canonical;
+  if (::getaddrinfo(own.c_str(), nullptr, &wanted, &found) == 0) {
+    canonical = found->ai_canonname;
+    ::freeaddrinfo(found);
+  }
+  if (canonical.contains('.') && !canonical.starts_with("localhost.")) return canonical;
+  return own + "." + target.from.substr(target.from.find('@') + 1);
+}
+
+// libcurl sends the path of the URL with EHLO.
+std::string mail_url(CURL* curl, const Target& target) {
+  const std::unique_ptr<char, decltype(&curl_free)> name(
+      curl_easy_escape(curl, full_host_name(target).c_str(), 0), curl_free);
+  return public_url(target) + "/" + (name ? name.get() : "");
+}
+
 // The result and `unread` must outlive the transfer.
 CurlList prepare_mail(CURL* curl, const Target& target, std::string_view& unread) {
   CurlList recipients = curl_list(target.to);
   curl_easy_setopt(curl, CURLOPT_USE_SSL, long{target.no_tls ? CURLUSESSL_NONE : CURLUSESSL_ALL});
+  curl_easy_setopt(curl, CURLOPT_LOGIN_OPTIONS, simple_logins);
   curl_easy_setopt(curl, CURLOPT_MAIL_FROM, target.from.c_str());
   curl_easy_setopt(curl, CURLOPT_MAIL_RCPT, recipients.get());
   curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
@@ -96,7 +130,8 @@ Outcome send_with_curl(const Target& target, const Delivery& delivery,
     curl_easy_setopt(curl, CURLOPT_USERNAME, target.user.c_str());
     curl_easy_setopt(curl, CURLOPT_PASSWORD, target.password.reveal().c_str());
   }
-  curl_easy_setopt(curl, CURLOPT_URL, target.url.c_str());
+  const std::string url = target.is_mail() ? mail_url(curl, target) : target.url;
+  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard_response);
   curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, abort_if_stopped);
   curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &is_stopped);
@@ -113,7 +148,11 @@ Outcome send_with_curl(const Target& target, const Delivery& delivery,
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     return result;
   };
-  const CURLcode result = perform();
+  CURLcode result = perform();
+  if (result == CURLE_LOGIN_DENIED && status / 100 == 2) {  // The server offers neither mechanism.
+    curl_easy_setopt(curl, CURLOPT_LOGIN_OPTIONS, other_logins);
+    result = perform();
+  }
   const Outcome outcome = judge(target, result, status, error.data());
   const bool may_skip = delivery.skips == Delivery::Skips::any ||
                         (delivery.skips == Delivery::Skips::unknown && status >= 500);
