@@ -244,7 +244,9 @@ class CephTools final : public Pool {
   Clients blocklisted() override {
     const auto ended = call("ceph", {"osd", "blocklist", "ls", "--format=json"});
     Clients clients;
-    for (const json& item : parse_output(ended.output))
+    // Newer releases print an object, which also has the blocked ranges.
+    const json listed = parse_output(ended.output);
+    for (const json& item : listed.is_object() ? listed.at("blocklist") : listed)
       clients.insert(item.at("addr").get<std::string>());
     return clients;
   }
@@ -284,7 +286,22 @@ class CephTools final : public Pool {
                       "get client.{}",
                       config_.user, config_.pool, config_.keyring, config_.user));
     }
+    // A client that cannot read the key reports only an I/O error.
+    if (!ended.ok && (ended.status == EIO || ended.output.contains("[errno 5]")) &&
+        ended.output.contains("connect") && has_aes256k_key()) {
+      refuse(fmt::format(
+          "{} cannot log in to Ceph with the key in {}, which has the type aes256k; install "
+          "ceph-common and librbd1 of Ceph 19.2.6, 20.2.4 or later, or use a key of the type aes "
+          "({})",
+          program, config_.keyring, brief(ended.output)));
+    }
     return check(program + " " + arguments.front(), std::move(ended));
+  }
+
+  // A key begins with its type, as a little-endian number of 16 bits.
+  [[nodiscard]] bool has_aes256k_key() const {
+    const auto found = find_key(file_text(config_.keyring), config_.user);
+    return found && found->starts_with(std::string_view("\2\0", 2));
   }
 
   ProgramResult check(const std::string& what, ProgramResult ended) const {
