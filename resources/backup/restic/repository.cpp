@@ -84,7 +84,8 @@ const Symptom* find_symptom(const std::string& errors) {
        "is missing",
        "check its address, and that a directory is mounted on every host"},
       {{"decrypting blob", "ciphertext verification", "invalid data", "not found in",
-        "does not exist", "no such file", "no matching ID", "wrong hash", "unexpected EOF"},
+        "does not exist", "no such file", "no matching ID", "wrong hash", "unexpected EOF",
+        "file is too short"},
        FailureKind::damaged,
        "is damaged",
        "use another backup, and examine the repository with: restic check --read-data"}};
@@ -93,6 +94,19 @@ const Symptom* find_symptom(const std::string& errors) {
     if (std::ranges::any_of(symptom.texts, is_there)) return &symptom;
   }
   return nullptr;
+}
+
+// With --json, restic 0.18 prints each error as a line of JSON. This replaces them with their text.
+std::string decode_json_errors(const std::string& output) {
+  std::string text;
+  std::istringstream lines(output);
+  for (std::string line; std::getline(lines, line);) {
+    const nlohmann::json parsed = nlohmann::json::parse(line, nullptr, false);
+    const nlohmann::json& error = parsed.contains("error") ? parsed.at("error") : parsed;
+    const bool has_text = error.contains("message") && error.at("message").is_string();
+    text += (has_text ? error.at("message").get<std::string>() : line) + "\n";
+  }
+  return text;
 }
 
 Restic::Words backup_arguments(const Restic::Words& tags, const Restic::Words& rest) {
@@ -188,8 +202,8 @@ std::unique_ptr<Child> Restic::start(const Words& arguments, Words wrapper) cons
 }
 
 void Restic::fail(const std::string& output) const {
+  std::string errors = decode_json_errors(output);
   // restic quotes a URL that it cannot parse.
-  std::string errors = output;
   const std::string login = encode_login(access_);
   for (std::size_t at = 0; !login.empty() && (at = errors.find(login)) != errors.npos;)
     errors.erase(at, login.size());

@@ -7,6 +7,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/storage/local/volume_files.hpp"
+#include "tests/support/fake_programs.hpp"
 
 namespace cierzo::repository_test {
 namespace {
@@ -95,6 +96,26 @@ TEST_F(ResticRepository, WorksOverSftp) {
   });
   setenv("PATH", path.c_str(), 1);
   EXPECT_TRUE(outcome.ok()) << outcome.text;
+}
+
+// These are the errors of restic 0.18, which Debian 13 has.
+TEST_F(ResticRepository, ShowsTheTextOfJsonErrorsAndRecognizesATruncatedPack) {
+  const test::FakePrograms programs;
+  const auto failure_with = [&](const std::string& errors) {
+    programs.add("restic", errors, 1, 2);
+    std::string damage;
+    return guarded([&] { (void)open().snapshots(damage); });
+  };
+  const std::string missing =
+      failure_with(R"({"message_type":"exit_error","code":10,"message":"Fatal: unable to open )"
+                   R"(config file: \u003cconfig/\u003e\nIs there a repository?"})")
+          .text;
+  EXPECT_TRUE(missing.contains("is missing: unable to open config file: <config/>; ")) << missing;
+  const std::string other =
+      failure_with(R"({"message_type":"error","error":{"message":"odd"},"item":"/a"})").text;
+  EXPECT_TRUE(other.ends_with("failed: odd")) << other;
+  EXPECT_EQ(failure_with("Load(<data/1f>, 90, 0) failed: file is too short").kind,
+            FailureKind::damaged);
 }
 
 TEST_F(ResticRepository, SaysWhenItsServerIsUnreachable) {
