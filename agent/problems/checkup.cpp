@@ -14,6 +14,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
+#include "resources/domain_xml/migration.hpp"
 #include "resources/model/network/settings.hpp"
 #include "resources/storage/space_judge.hpp"
 
@@ -203,6 +204,22 @@ void check_versions(const Checkup& checkup, const Findings& found) {
   for (const auto& [name, versions] : programs) {
     versions.report(found, Severity::warning, "the version of " + name,
                     "upgrade the older hosts; see: agentctl host upgrade --help");
+  }
+}
+
+// Cierzo's own migrations hide equal UUIDs from libvirt, but only between hosts of a release that
+// does so.
+void check_host_uuids(const Checkup& checkup, const Findings& found) {
+  std::map<std::string, HostNames> by_uuid;
+  for (const CheckedHost* host : hosts_for_vms(checkup))
+    by_uuid[host->platform.host_uuid].push_back(host->row.name());
+  for (const auto& [uuid, names] : by_uuid) {
+    if (uuid.empty() || names.size() < 2) continue;
+    found.add(Severity::warning, names,
+              "libvirt has the same host UUID (" + uuid +
+                  ") on these hosts. Cierzo migrates VMs between them, but virsh and Cierzo "
+                  "0.1.0-rc2 cannot",
+              host_uuid_advice);
   }
 }
 
@@ -501,6 +518,7 @@ constexpr struct {
     {"cpus", check_cpus},
     {"versions", check_versions},
     {"platform", check_platform},
+    {"uuids", check_host_uuids},
     {"ports", check_ports, "check `replication.ports` in agentd.yaml, and the host's name server"},
     {"mtu", check_mtus},
     {"links", check_links, "check the host's name server"},

@@ -361,6 +361,7 @@ void describe(Table<HostPlatform>& table) {
   table.add("qemu_version", &HostPlatform::qemu_version);
   table.add("libvirt_version", &HostPlatform::libvirt_version);
   table.add("missing_qemu_parts", &HostPlatform::missing_qemu_parts);
+  table.add("host_uuid", &HostPlatform::host_uuid);
 }
 
 void describe(Table<VmPlatform>& table) {

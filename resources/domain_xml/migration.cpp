@@ -165,6 +165,10 @@ bool uses_host_passthrough(const std::string& xml) {
   return has_value(load(xml).document_element().child("cpu"), "mode", "host-passthrough");
 }
 
+std::string read_host_uuid(const std::string& capabilities) {
+  return load(capabilities).document_element().child("host").child_value("uuid");
+}
+
 QemuUser qemu_user(const std::string& capabilities) {
   const pugi::xml_document document = load(capabilities);
 

@@ -34,4 +34,10 @@ struct QemuUser {
 // Reads QEMU's user and group from libvirt's host capabilities. The default is root.
 [[nodiscard]] QemuUser qemu_user(const std::string& capabilities);
 
+// Reads the host's UUID from libvirt's host capabilities.
+[[nodiscard]] std::string read_host_uuid(const std::string& capabilities);
+inline constexpr const char* host_uuid_advice =
+    "set host_uuid to the output of uuidgen in /etc/libvirt/libvirtd.conf, and restart libvirtd "
+    "and agentd";
+
 }  // namespace cierzo

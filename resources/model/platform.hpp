@@ -69,6 +69,7 @@ struct HostPlatform {
   std::string qemu_version{}, libvirt_version{};  // Such as "7.2.22".
   // The parts of `optional_qemu_parts` that QEMU says it does not have.
   NameList missing_qemu_parts{};
+  std::string host_uuid{};  // libvirt takes it from the firmware, so it may not be unique.
   // Returns the missing parts that the feature needs, such as "quorum and nbd"; usually empty.
   [[nodiscard]] std::string list_missing_parts(QemuFeature feature) const;
   [[nodiscard]] bool is_probed() const { return !machine_types.empty(); }

@@ -83,6 +83,15 @@ TEST_F(CheckupTest, AnUntestedPlatformIsNamedEvenIfAllHostsHaveIt) {
             "warning platform node2: QEMU lacks quorum, so the host offers no replication");
 }
 
+TEST_F(CheckupTest, HostsWithTheSameUuidAreNamed) {
+  node(1).platform.host_uuid = node(3).platform.host_uuid = "03000200";
+  node(2).platform.host_uuid = "4c4c4544";
+  EXPECT_TRUE(findings().starts_with(
+      "warning uuids node1,node3: libvirt has the same host UUID (03000200) on these hosts"))
+      << findings();
+  EXPECT_EQ(problems::judge_checkup(checkup_).findings_size(), 1);
+}
+
 TEST_F(CheckupTest, AHealthyClusterWithADrainedHostHasNoFinding) {
   node(1).row.add_reason_codes(api::HostReason::drained);
   node(1).row.set_reason("drained");

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include "resources/domain_xml/migration.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/subprocess.hpp"
 
@@ -72,6 +73,7 @@ HostPlatform probe_platform(const Connection& connection, const HostPlatform& de
   platform.machine_types = to_name_list(read_machine_types(host.get())["x86_64"]);
   read_host_cpu(domain.get(), model_features(connection), platform);
   platform.missing_qemu_parts = find_missing_qemu_parts(read_emulator_path(domain.get()));
+  platform.host_uuid = read_host_uuid(host.get());
   platform.qemu_version = dotted_version(virConnectGetVersion, connection);
   platform.libvirt_version = dotted_version(virConnectGetLibVersion, connection);
   return platform.libvirt_version.empty() ? detected : platform;  // libvirtd has ended meanwhile.
