@@ -16,6 +16,7 @@
 #include "resources/providers/libvirt/backup/departure.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 #include "resources/providers/libvirt/convergence.hpp"
+#include "resources/providers/libvirt/host_uuid_relay.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
 
 namespace cierzo::libvirt {
@@ -37,10 +38,19 @@ struct Destination {
   std::string domain;
 };
 
-// Describes the destination to the source: its CPU, and the domain's XML there.
-std::string describe_destination(const std::string& domain_xml) {
+std::string own_host_uuid(const Connection& connection) {
+  const Text capabilities(virConnectGetCapabilities(connection.get()));
+  if (!capabilities) refuse("cannot determine the host's UUID: " + last_error().text);
+  return read_host_uuid(capabilities.get());
+}
+
+// The destination lists its UUID among its CPU flags, where every release ignores a further word.
+std::string host_uuid_flag(const std::string& uuid) { return "host-uuid=" + uuid; }
+
+// Describes the destination to the source: its CPU, its UUID, and the domain's XML there.
+std::string describe_destination(const std::string& domain_xml, const Connection& connection) {
   const Processor processor = host_processor();
-  std::string flags;
+  std::string flags = host_uuid_flag(own_host_uuid(connection)) + " ";
   for (const std::string& flag : processor.flags) flags += flag + " ";
   return processor.kind + "\n" + flags + "\n" + domain_xml;
 }
@@ -87,6 +97,10 @@ bool is_gone(virDomainPtr domain) {
 std::string explain_failed_migration(const Connection& connection) {
   const bool is_rpc_error = virGetLastErrorDomain() == VIR_FROM_RPC;
   const std::string text = last_error().text;
+  if (text.contains("migrate guest to the same host")) {
+    return "libvirt has the same host UUID on both hosts (" + text +
+           "); upgrade Cierzo on the destination, or " + host_uuid_advice;
+  }
   if (!is_rpc_error || virConnectIsAlive(connection.get()) != 1) return text;
   return "the connection to the destination was lost (" + text +
          "); check that host and the network";
@@ -225,12 +239,19 @@ void Migrations::begin(DomainFound migrating, const MigrationSockets& sockets,
     const std::lock_guard run_lock(earlier.mutex);
     return earlier.over && steady_clock::now() - earlier.ended > migration_result_kept_for;
   });
+  std::string socket = disk.departure ? disk.departure->socket : sockets.hypervisor;
+  std::shared_ptr<HostUuidRelay> relay;
+  if (const std::string uuid = own_host_uuid(migrating.connection);
+      arrival.processor.flags.contains(host_uuid_flag(uuid))) {
+    relay = std::make_shared<HostUuidRelay>(socket, uuid);
+    socket = relay->socket;
+  }
   runs_[name] = run;
-  const std::string socket = disk.departure ? disk.departure->socket : sockets.hypervisor;
   // A migration takes minutes, so it gets its own thread. The call ends if libvirtd dies.
   std::thread([run, connection = migrating.connection,
                handle = std::shared_ptr<virDomain>(std::move(migrating.handle)), parameters, flags,
-               name, departure = disk.departure, to = "qemu+unix:///system?socket=" + socket] {
+               name, departure = disk.departure, relay,
+               to = "qemu+unix:///system?socket=" + socket] {
     const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
                                              parameters->count(), flags) == 0;
     const std::string error = left ? "" : explain_failed_migration(connection);
@@ -339,7 +360,7 @@ Outcome LibvirtMigration::prepare_incoming_migration(const StartVm& like, std::u
     if (storage_traits(instance.disk).replicated)
       replicas_.lend_files_to_migration(instance, replica);
     provide_socket_directory(directory_, connection);
-    destination = describe_destination(compute_.prepare_domain(like, image));
+    destination = describe_destination(compute_.prepare_domain(like, image), connection);
   });
 }
 
