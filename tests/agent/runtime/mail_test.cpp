@@ -4,10 +4,10 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include <algorithm>
 #include <thread>
 
 #include "agent/notify/curl_sender.hpp"
+#include "monitor/notifications/target.hpp"
 #include "resources/os/tcp_socket.hpp"
 
 namespace cierzo::mail_test {

@@ -58,7 +58,7 @@ TEST_F(KernelFiles, TheTrafficOfAMultipathDriveCountsOnce) {
   add_disk("nvme1n11", "1 0 10 0 1 0 20 0 0 7 0 0");  // As in later versions.
   add_disk("nvme1c0n11", "1 0 10 0 1 0 20 0 0 7 0 0");
   add_disk("nvme11n1", "0 0 0 0 0 0 0 0 0 0 0 0");
-  const UsageValues values = libvirt::KernelUsage(root_.path).read_host().host.values;
+  const auto values = libvirt::KernelUsage(root_.path).read_host().host.values;
   EXPECT_EQ(values[Figure::disk_read], 13 * 512);
   EXPECT_EQ(values[Figure::disk_write], 26 * 512);
   const std::string disks = root_.path + "/sys/block";
