@@ -19,7 +19,8 @@ def unit(value, name, digits=None):
     """A value with its unit, or None."""
     if value is None:
         return None
-    return f"{value:,.{digits}f} {name}" if digits is not None else f"{value:,} {name}"
+    number = f"{value:,.{digits}f}" if digits is not None else f"{value:,}"
+    return f"{number} {name}" if name else number
 
 
 def goals(result, rows):
@@ -243,9 +244,9 @@ def scale_totals(result):
             *goals(result, [
                 ("idle_ratio", "idle CPU of a non-voter, over the small cluster", "times", 2, 1.5),
                 ("failover_ratio", "time of a failover, over the small cluster", "times", 2, 1.5),
-                ("elections", "spurious elections", "elections", 0, 0),
-                ("self_fenced_hosts", "spurious self-fencing", "hosts", 0, 0),
-                ("killed_agents", "agents that their guard killed as hung", "agents", 0, 0),
+                ("elections", "spurious elections", "", 0, 0),
+                ("self_fenced_hosts", "hosts with spurious self-fencing", "", 0, 0),
+                ("killed_agents", "agents that their guard killed as hung", "", 0, 0),
                 ("spared_agents", "starved agents that their guard spared", "times", 0, None)])]
 
 

@@ -64,7 +64,7 @@ def test_a_published_section_stays_until_a_run_replaces_it(measure, tmp_path):
 def test_the_processor_is_named_by_the_section_and_not_for_the_whole_page(measure):
     section, machine = measure(1, {"s": 4})[1].split("## Test machine")
     assert "at commit abc, with GCC 2 on 2 cores (Z80)." in section
-    assert machine == "\n\nmemory: 64 KiB"
+    assert machine == "\n\n- memory: 64 KiB"
 
 
 def test_each_section_is_on_one_page(measure):
