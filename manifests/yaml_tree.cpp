@@ -102,8 +102,11 @@ struct Stop {};  // Unwinds yaml-cpp's recursion. It is caught in this file.
 // hides. An alias becomes a copy of the anchored node, with that node's positions.
 class TreeBuilder : public YAML::EventHandler {
  public:
-  TreeBuilder(const Source& source, std::vector<Diagnostic>& diagnostics, Severity missing_colon)
-      : source_(source), diagnostics_(diagnostics), missing_colon_(missing_colon) {}
+  TreeBuilder(const Source& source, YamlTree& tree, Severity missing_colon)
+      : source_(source),
+        tree_(tree),
+        diagnostics_(tree.diagnostics),
+        missing_colon_(missing_colon) {}
 
   // Closes all open collections and returns the tree.
   [[nodiscard]] YamlNode take() {
@@ -114,7 +117,8 @@ class TreeBuilder : public YAML::EventHandler {
 
   void OnDocumentStart(const YAML::Mark& mark) override {
     if (std::exchange(document_seen_, true)) {
-      report(place(mark), "second document ('---')", "a file must contain only one document");
+      report_syntax(place(mark), "second document ('---')",
+                    "a file must contain only one document");
       throw Stop{};
     }
   }
@@ -204,10 +208,18 @@ class TreeBuilder : public YAML::EventHandler {
     diagnostics_.push_back(error_at(at, std::move(what), std::move(expected)));
   }
 
+  void report_syntax(const Position& at, std::string what, std::string expected) {
+    report(at, std::move(what), std::move(expected));
+    if (!tree_.syntax_error) tree_.syntax_error = diagnostics_.back();
+  }
+
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
-    if (!tag.empty() && tag != "?" && tag != "!") {
-      report(place(mark), "tag '" + tag + "'", "tags are not supported; remove it");
-    }
+    if (tag.empty() || tag == "?" || tag == "!") return;
+    report(place(mark), "tag '" + tag + "'", "tags are not supported; remove it");
+    // The tag is not quoted here, because it is often a password that begins with '!'.
+    if (!tag.starts_with("tag:yaml.org,") && !tree_.syntax_error)
+      tree_.syntax_error =
+          error_at(place(mark), "unknown tag", "quote a text that begins with '!'");
   }
 
   // `mark` is that of a quoted or block scalar, and may be at an anchor before it.
@@ -227,8 +239,8 @@ class TreeBuilder : public YAML::EventHandler {
     const Open& parent = open_.back();
     if (parent.is_block && parent.key_read && !parent.key_rejected &&
         parent.key_at.line == value.at.line && parent.key_at.column == value.at.column) {
-      report(value.at, "line without ':'",
-             "write it as 'key: value', with a space after the colon");
+      report_syntax(value.at, "line without ':'",
+                    "write it as 'key: value', with a space after the colon");
       diagnostics_.back().severity = missing_colon_;
     }
   }
@@ -248,7 +260,7 @@ class TreeBuilder : public YAML::EventHandler {
         ++i;  // '' is an escaped quote.
       }
     }
-    report(place(mark), "unterminated string", "add the closing quote");
+    report_syntax(place(mark), "unterminated string", "add the closing quote");
   }
 
   void check_depth(std::size_t levels, const Position& at) {
@@ -316,6 +328,7 @@ class TreeBuilder : public YAML::EventHandler {
       const Position& first = entry == parent.node.entries.end() ? parent.node.at : entry->at;
       report(key.at, "'" + key.text + "'",
              "duplicate key, first on line " + std::to_string(first.line));
+      if (!tree_.duplicate_key) tree_.duplicate_key = diagnostics_.back();
     } else if (key.text == "<<" && !key.quoted) {
       parent.merges = true;
     } else {
@@ -326,6 +339,7 @@ class TreeBuilder : public YAML::EventHandler {
   }
 
   const Source& source_;
+  YamlTree& tree_;
   std::vector<Diagnostic>& diagnostics_;
   const Severity missing_colon_;
   std::vector<Open> open_{};
@@ -377,10 +391,11 @@ YamlTree parse_yaml_tree(std::string_view text, std::string file_name, Severity 
   std::optional<Diagnostic> defect = source.defect();
   if (!defect) defect = unprintable(source);
   if (defect) {
-    tree.diagnostics.push_back(*std::move(defect));
+    tree.diagnostics.push_back(*defect);
+    tree.syntax_error = std::move(defect);
     return tree;
   }
-  TreeBuilder builder(source, tree.diagnostics, missing_colon);
+  TreeBuilder builder(source, tree, missing_colon);
   try {
     std::istringstream stream{hide_surrogate_pairs(std::string(source.text()))};
     YAML::Parser parser(stream);
@@ -390,6 +405,7 @@ YamlTree parse_yaml_tree(std::string_view text, std::string file_name, Severity 
     // The builder has reported the error.
   } catch (const YAML::Exception& error) {
     tree.diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
+    if (!tree.syntax_error) tree.syntax_error = tree.diagnostics.back();
   }
   tree.root = builder.take();
   sort_and_truncate(tree.diagnostics);

@@ -7,6 +7,7 @@
 // text_max bytes, NUL and invalid UTF-8. It expands aliases.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,9 @@ struct YamlEntry {
 struct YamlTree {
   YamlNode root{};  // Null for an empty text.
   std::vector<Diagnostic> diagnostics{};
+  // For a text that another program reads: the first diagnostic that any YAML parser would raise,
+  // and the first key that replaces an earlier one there. The rest only concerns our subset.
+  std::optional<Diagnostic> syntax_error{}, duplicate_key{};
 
   [[nodiscard]] bool ok() const { return !has_errors(diagnostics); }
 };

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "manifests/source.hpp"
+#include "manifests/yaml_tree.hpp"
 #include "resources/desired/secrets.hpp"
 
 namespace cierzo {
@@ -89,6 +90,25 @@ std::string read_user_data(const Value& value, const FileReader& read_file,
                "the first line must name the format, such as #cloud-config or #!/bin/sh, or "
                "cloud-init ignores the file");
   return {};
+}
+
+void check_cloud_config(const std::string& text, const std::string& path,
+                        const FieldReport& report) {
+  if (!text.starts_with("#cloud-config")) return;
+  using Kind = manifests::YamlNode::Kind;
+  const manifests::YamlTree tree = manifests::parse_yaml_tree(text, path);
+  // The variants of the format, such as #cloud-config-archive, are lists.
+  const bool needs_keys = !text.starts_with("#cloud-config-");
+  if (const auto& error = tree.syntax_error) {
+    report.error(error->at, "cloud-init would ignore this file: " + error->what +
+                                (error->expected.empty() ? "" : ": " + error->expected));
+  } else if (needs_keys && tree.root.kind != Kind::mapping && tree.root.kind != Kind::null) {
+    report.error(tree.root.at,
+                 "cloud-init would ignore this file: it must have 'key: value' lines");
+  } else if (const auto& duplicate = tree.duplicate_key) {
+    report.warn(duplicate->at, duplicate->what + ": " + duplicate->expected +
+                                   "; cloud-init uses only the last one");
+  }
 }
 
 std::string read_private_key(const Value& value, const FileReader& read_file,

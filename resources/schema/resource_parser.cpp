@@ -333,7 +333,10 @@ class ResourceReader {
   void read_cloud_init(const Entry& entry) {
     for_cloud_init_.push_back(&entry);
     if (entry.key == "user_data") {
-      resource_.cloud_init.user_data = read_user_data(entry.value, read_file_, field(entry.key));
+      const std::string text = read_user_data(entry.value, read_file_, field(entry.key));
+      if (!text.empty())
+        check_cloud_config(text, *entry.value.get<std::string>(), field(entry.key));
+      resource_.cloud_init.user_data = text;
     } else {
       resource_.cloud_init.ssh_keys = read_ssh_keys(entry.value, read_file_, field(entry.key));
     }

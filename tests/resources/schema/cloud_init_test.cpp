@@ -6,6 +6,7 @@
 
 #include "resources/desired/expand.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test::cloud_init_test {
@@ -39,6 +40,47 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
     ASSERT_TRUE(read.resource);
     EXPECT_EQ(expand(*read.resource, built_in("web")).front().cloud_init.user_data, form);
   }
+}
+
+Lines messages_for_cloud_config(const std::string& text) {
+  const std::string manifest =
+      "web:\n  a:\n    ensure: running\n    guest_setup: cloud-init\n    user_data: /data\n"
+      "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
+  return read_manifest(manifest, "m.yaml", {{"/data", "#cloud-config" + text}}).messages;
+}
+
+TEST(Seed, ACloudConfigThatIsNotYamlIsRefusedWithoutQuotingItsSecrets) {
+  for (const char* text :
+       {"\npackages: [nginx\n", "\nusers:\n\t- name: a\n", "\nruncmd:\n  - echo a: b: c\n",
+        "\npassword: 'hunter2\n", "\npassword: !hunter2\n", "\npassword: *hunter2\n",
+        "\nhostname: a\nhunter2\n", "\n- hunter2\n", "\nhunter2\n", "\na: 1\n---\nb: 2\n"}) {
+    const Lines messages = messages_for_cloud_config(text);
+    ASSERT_EQ(messages.size(), 1U) << text;
+    EXPECT_TRUE(messages[0].starts_with("/data:")) << messages[0];
+    EXPECT_TRUE(messages[0].contains("cloud-init would ignore this file")) << messages[0];
+    EXPECT_FALSE(messages[0].contains("hunter2")) << messages[0];
+  }
+}
+
+TEST(Seed, AStoredResourceWithABrokenCloudConfigStaysValid) {
+  Read read = read_manifest(
+      "web:\n  a:\n    ensure: running\n    guest_setup: cloud-init\n"
+      "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n",
+      "m.yaml", {});
+  ASSERT_TRUE(read.resource);
+  read.resource->cloud_init.user_data = "#cloud-config\npackages: [nginx\n";
+  EXPECT_EQ(find_record_errors(*read.resource, built_in("web")), Lines{});
+}
+
+TEST(Seed, ACloudConfigMayUseAllOfYaml) {
+  for (const char* text :
+       {"", "\r\nhostname: a\r\n",
+        "\n---\nwrite_files:\n- content: !!binary aGk=\n  permissions: 0644\n",
+        "\nbase: &b {a: 1}\nother: {<<: *b}\n", "-archive\n- type: text/cloud-config\n"})
+    EXPECT_EQ(messages_for_cloud_config(text), Lines{}) << text;
+  EXPECT_EQ(messages_for_cloud_config("\nruncmd: [a]\nruncmd: [b]\n"),
+            Lines{"/data:3:1: warning: web.a.user_data: 'runcmd': duplicate key, first on line 2; "
+                  "cloud-init uses only the last one"});
 }
 
 TEST(Seed, AMissingNetworkIsReported) {
