@@ -21,8 +21,7 @@ void HangMonitor::update(LocalInstance& local, const OutgoingMigration* migratio
       !local.guest_monitor || local.waits_for_storage(pool) ||
       (migration != nullptr && migration->state == OutgoingMigration::State::in_progress);
   if (local.guest_monitor) {
-    signs.agent_answers =
-        local.guest_monitor->agent_answers() || local.guest_monitor->refuses_commands();
+    signs.agent_answers = local.guest_monitor->agent_shows_life();
     signs.agent_answered_at = local.guest_monitor->last_answer();
   }
   if (!signs.agent_answers && !signs.is_excused) {

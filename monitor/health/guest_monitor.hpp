@@ -77,8 +77,11 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] bool has_booted() const { return booted_; }  // As VmMetadata::booted.
   // Returns when agent_answers() last changed.
   [[nodiscard]] Time answers_since() const { return answers_since_; }
-  // True when the guest refuses commands, because it is frozen or rejects the login.
-  [[nodiscard]] bool refuses_commands() const { return !error_.empty() || is_freezing(); }
+  // True when the agent shows that the guest is alive, as a refusal does too. It shows nothing
+  // during a freeze, in which the guest may crash.
+  [[nodiscard]] bool agent_shows_life() const {
+    return !is_freezing() && (agent_answers() || !error_.empty());
+  }
   // Returns when the last request that the guest answered was sent.
   [[nodiscard]] std::optional<Time> last_answer() const { return last_answer_; }
   // True while the guest has not yet answered in this boot, for at most `usual_boot_time`.

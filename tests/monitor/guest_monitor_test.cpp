@@ -78,10 +78,12 @@ class SlowFreeze : public testing::Test {
 TEST_F(SlowFreeze, TheGuestStaysReadyAndGetsNoRequest) {
   check_every_second(false);
   executor.run_for(1min);
+  EXPECT_TRUE(monitor->agent_shows_life());
   channel.freezes = true;
   executor.run_for(9min);
   EXPECT_EQ(monitor->readiness(), Readiness::ready);
-  EXPECT_TRUE(monitor->refuses_commands()) << "the hang detector takes that as a sign of life";
+  EXPECT_FALSE(monitor->agent_shows_life())
+      << "only its address and disks can tell it from a crash";
   EXPECT_EQ(channel.requests_during_freeze, 0);
 }
 
