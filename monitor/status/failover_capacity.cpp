@@ -229,7 +229,7 @@ Reason CapacityCheck::promote(const Instance& instance,
   if (why.code == ReasonCode::insufficient_capacity || why.code == ReasonCode::requirement_unmet) {
     return {why.code, "its replica is on " + host->name + ", which " + why.text};
   }
-  capacity.take(instance.memory_kib, instance.vcpus);
+  capacity.take(instance);
   return {};
 }
 
