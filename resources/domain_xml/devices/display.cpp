@@ -76,8 +76,11 @@ void set_display(xml_node devices, Display display) {
 void add_video_card(xml_node domain) {
   constexpr unsigned last_free_slot = 0x19;  // The slots above are those of a Q35's own devices.
   const xml_node devices = domain.child("devices");
+  // A GPU that is passed through must stay the primary card.
+  const bool may_have_gpu = devices.find_child_by_attribute("hostdev", "type", "pci") ||
+                            devices.find_child_by_attribute("hostdev", "type", "mdev");
   if (!is_pc(domain) || domain.child("os").child("kernel") || devices.child("video") ||
-      devices.child("graphics"))
+      devices.child("graphics") || may_have_gpu)
     return;
   std::set<unsigned> taken;
   for (const xml_node device : devices.children()) {

@@ -35,6 +35,7 @@ TEST(VideoCard, ItTakesASlotThatTheTemplateLeavesFree) {
 
 TEST(VideoCard, ATemplateOrAKernelDoesWithout) {
   EXPECT_FALSE(domain_xml(input_with("<video><model type='none'/></video>")).contains("vga"));
+  EXPECT_FALSE(domain_xml(input_with("<hostdev mode='subsystem' type='pci'/>")).contains("vga"));
   DomainInput input = input_with("");
   input.kernel.emplace().kernel = "/vmlinuz";
   EXPECT_FALSE(domain_xml(input).contains("<video"));
