@@ -374,7 +374,7 @@ class Reporter {
         cluster_.overdue.contains(instance.name) ||
         cluster_.now - vm.since >= std::min(usual_boot_time, instance.timeouts.boot);
     if (status.state == InstanceState::booting && is_late) {
-      if (std::string text = reconciler::describe_console(vm); !text.empty())
+      if (std::string text = reconciler::describe_console(instance, vm); !text.empty())
         append(status.reason, {ReasonCode::guest_booting, std::move(text)});
     } else if (status.state == InstanceState::running && !has_host_check(desired, instance) &&
                reconciler::boot_stage(instance, vm) == GuestBoot::Stage::unobserved) {

@@ -1,16 +1,21 @@
 #include "resources/reconciler/steps/guest_boot.hpp"
 
 #include "resources/common/text.hpp"
+#include "resources/guest/boot_secrets.hpp"
 #include "resources/guest/cloud_init_result.hpp"
 #include "resources/model/restart_policy.hpp"
 
 namespace cierzo::reconciler {
 namespace {
 
+std::string quote_guest(const Instance& instance, const std::string& output) {
+  return redact_user_data(output, instance.cloud_init.user_data.reveal());
+}
+
 std::string advise_on_boot(const Subject& s) {
   const bool has_agent = s.instance.access == GuestAccess::qemu_agent;
   if (boot_stage(s.instance, *s.vm) == GuestBoot::Stage::cloud_init) {
-    return has_agent && !s.vm->takes_commands()
+    return has_agent && !s.vm->is_up()
                ? ". It installs the guest agent, so check that the guest reaches a package mirror"
                : ". Check that no command of user_data runs forever";
   }
@@ -18,7 +23,9 @@ std::string advise_on_boot(const Subject& s) {
   if (s.instance.network == NetworkBy::cloud_init) return check + "has cloud-init";
   return check + (s.instance.network == NetworkBy::agent
                       ? "has the QEMU guest agent; a cloud image needs `guest_setup: cloud-init`"
-                      : "sets the address of the manifest");
+                      : "sets the address of the manifest. To set it up, use the web console or: "
+                        "agentctl console " +
+                            s.name.value);
 }
 
 }  // namespace
@@ -57,19 +64,21 @@ Decision report_boot(Context& ctx, const Subject& s) {
                       (waited < usual_boot_time ? "" : advise_on_boot(s)));
 }
 
-std::string describe_console(const Observed& vm) {
-  if (!vm.boot.console.empty()) return "its console ends with: " + vm.boot.console;
+std::string describe_console(const Instance& instance, const Observed& vm) {
+  if (!vm.boot.console.empty())
+    return "its console ends with: " + quote_guest(instance, vm.boot.console);
   if (vm.boot.stage != GuestBoot::Stage::silent) return {};
   return "its serial console is empty; to see its screen, set `display: vnc`";
 }
 
 std::string describe_cloud_init_failure(const Instance& instance, const Observed& vm) {
   if (vm.boot.cloud_init_error.empty() || instance.network != NetworkBy::cloud_init) return {};
-  const std::string text = "cloud-init has failed: " + vm.boot.cloud_init_error + ". ";
+  const std::string text =
+      "cloud-init has failed: " + quote_guest(instance, vm.boot.cloud_init_error) + ". ";
   const std::string& name = instance.name.value;
   if (!vm.takes_commands()) {
     return text +
-           (instance.access == GuestAccess::qemu_agent
+           (instance.access == GuestAccess::qemu_agent && !vm.is_up()
                 ? "The guest needs a package mirror for its guest agent, or `channel: none`. "
                 : "") +
            "See: agentctl logs " + name;

@@ -21,7 +21,7 @@ namespace cierzo::reconciler {
 [[nodiscard]] Decision report_boot(Context& ctx, const Subject& s);
 
 // Returns what to tell of a boot that takes long: the end of the console. May be empty.
-[[nodiscard]] std::string describe_console(const Observed& vm);
+[[nodiscard]] std::string describe_console(const Instance& instance, const Observed& vm);
 // Returns the error of cloud-init with advice; empty unless it has failed.
 [[nodiscard]] std::string describe_cloud_init_failure(const Instance& instance, const Observed& vm);
 // Returns the remark on a guest whose stage is `unobserved`.
