@@ -12,10 +12,10 @@ constexpr Duration console_read_deadline = std::chrono::seconds(8);
 
 BootWatch::Address BootMonitor::judge_address(const LocalInstance& local) const {
   using enum BootWatch::Address;
-  if (local.hang.address_has_answered()) return has_answered;
   if (!network_.can_probe(local)) return cannot_be_probed;
   const auto answer = network_.health().last_answer(local.vm->metadata.instance);
-  return answer && !answer->answers ? silent : not_probed_yet;
+  if (!answer || answer->at < local.hang.boot_began()) return not_probed_yet;
+  return answer->is_own ? answers : silent;
 }
 
 void BootMonitor::update(LocalInstance& local) {
@@ -48,7 +48,7 @@ void BootMonitor::read_console(const PolledVm& vm) {
         LocalInstance* local = find_(name);
         if (local == nullptr || !local->vm || local->vm->process != process) return;
         if (!local->boot_watch || !log || !log->outcome.ok()) return;
-        local->boot_watch->take_console(log->text, executor_.now());
+        local->boot_watch->take_console(log->text);
         const GuestBoot before = local->boot;
         update(*local);
         if (local->boot != before) trigger_.report_soon();

@@ -33,7 +33,8 @@ std::optional<NetworkHealth::Vm> vm_to_probe(const LocalInstance& local, Time no
                       (hang.address_has_answered() &&
                        (!hang.agent_has_answered() || seen.readiness == Readiness::up));
   const bool was_up = hang.address_has_answered() && hang.agent_has_answered();
-  if (!is_due && !was_up && now - since < first_probe_after) return std::nullopt;
+  if (!is_due && !was_up && hang.boot_began() && now - since < first_probe_after)
+    return std::nullopt;
   const std::string address = local.current_address();
   const auto fails = [](const auto& role) { return role.second.failures > 0; };
   return {{{metadata.instance, address, local.vm->ports, !seen.takes_commands() && !was_up},

@@ -14,8 +14,8 @@ namespace cierzo {
 
 class BootWatch {
  public:
-  // What the probes of the guest's address have shown in this boot.
-  enum class Address { cannot_be_probed, not_probed_yet, silent, has_answered };
+  // What the last probe of the guest's address has shown.
+  enum class Address { cannot_be_probed, not_probed_yet, silent, answers };
   struct Signs {
     // None if the VM was found running, after a live migration or a restart of the agent.
     std::optional<Time> boot_began{};
@@ -23,14 +23,10 @@ class BootWatch {
     Address address = Address::cannot_be_probed;
     bool has_channel = true;  // The manifest names the guest agent or SSH.
     bool uses_cloud_init = false;
-
-    [[nodiscard]] bool has_answered() const {
-      return readiness != Readiness::booting || address == Address::has_answered;
-    }
   };
 
   // Records the end of the console's log, which may be any bytes.
-  void take_console(std::string_view log, Time now);
+  void take_console(std::string_view log);
 
   // A guest that has come up stays so for this boot, even if it is paused or falls silent.
   [[nodiscard]] GuestBoot observe(const Signs& signs, Time now);
@@ -39,9 +35,9 @@ class BootWatch {
   [[nodiscard]] GuestBoot::Stage judge_stage(const Signs& signs, Time now) const;
 
   std::optional<Time> boot_began_;
+  std::optional<Time> first_answer_;  // In this boot, from the agent, a check or the address.
   bool has_come_up_ = false;
   std::string last_lines_;
-  Time last_output_{};
   CloudInitResult cloud_init_;
 };
 

@@ -135,7 +135,8 @@ void NetworkHealth::take(const NetworkFindings& result, Time now) {
     vm.history.add(found == result.targets.end() ? "" : found->second, now);
     vm.answer.reset();
     vm.was_left_out = found == result.targets.end();
-    if (!vm.was_left_out) vm.answer = {!result.silent.contains(name), !vm.booting, *last_probe_};
+    if (!vm.was_left_out)
+      vm.answer = {!result.silent.contains(name), !vm.booting, *last_probe_, found->second.empty()};
   }
 }
 

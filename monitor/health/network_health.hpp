@@ -24,6 +24,7 @@ class NetworkHealth {
     bool answers = false;
     bool was_due = false;  // The VM was not booting.
     Time at{};             // When the probe began.
+    bool is_own = false;   // The VM has answered, and no other system that has its address.
   };
 
   // The most healthy VMs of a whole cluster that get a broadcast in one round of probes, on

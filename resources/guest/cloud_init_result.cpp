@@ -88,6 +88,8 @@ CloudInitResult read_cloud_init_console(std::string_view console) {
       if (message.contains(" running 'init")) result = {};  // The guest has booted again.
       result.state = message.contains(" finished at ") ? CloudInitResult::State::finished
                                                        : CloudInitResult::State::running;
+    } else if (line.contains("Reached target") && line.contains("Cloud-init target")) {
+      result.state = CloudInitResult::State::finished;  // `final_message` can replace its own line.
     } else if (message.starts_with("Running module ") && message.ends_with(" failed")) {
       if (!result.error.empty()) continue;
       result.error = brief(messages.append(message.substr(0, message.find(" ("))) + " failed");

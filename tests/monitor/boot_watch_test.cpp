@@ -29,7 +29,7 @@ TEST(BootWatch, AGuestIsAwaitedUntilItsAgentOrItsAddressAnswers) {
     EXPECT_EQ(stage({.boot_began = began, .address = address}, 1h), silent);
     EXPECT_EQ(stage({.boot_began = began, .readiness = Readiness::up, .address = address}, 1s), up);
   }
-  EXPECT_EQ(stage({.boot_began = began, .address = Address::has_answered}, 1s), up);
+  EXPECT_EQ(stage({.boot_began = began, .address = Address::answers}, 1s), up);
 }
 
 TEST(BootWatch, AGuestWithoutAProbeIsAwaitedOnlyWhileItsAgentMayStillAnswer) {
@@ -51,7 +51,7 @@ TEST(BootWatch, AMigrationOrARestartOfTheAgentIsNoBoot) {
       return stage({.address = address, .uses_cloud_init = uses_cloud_init}, 1s);
     };
     EXPECT_EQ(found(Address::not_probed_yet), up);
-    EXPECT_EQ(found(Address::has_answered), up);
+    EXPECT_EQ(found(Address::answers), up);
     EXPECT_EQ(found(Address::silent), silent);
     EXPECT_EQ(found(Address::cannot_be_probed), unobserved);
   }
@@ -59,35 +59,44 @@ TEST(BootWatch, AMigrationOrARestartOfTheAgentIsNoBoot) {
 
 TEST(BootWatch, OnlyAnAwaitedGuestShowsItsConsoleAndOnlyAsText) {
   BootWatch watch;
-  watch.take_console("one\r\ntwo\r\n\x1b[2J\x1b[1;1Hthree\r\n\r\n  Booting \xff\a\r\n", began);
+  watch.take_console("one\r\ntwo\r\n\x1b[2J\x1b[1;1Hthree\r\n\r\n  Booting \xff\a\r\n");
   EXPECT_EQ(watch.observe({.boot_began = began}, began).console, "two | three |   Booting ?");
   EXPECT_EQ(watch.observe({.boot_began = began, .readiness = Readiness::up}, began), GuestBoot{});
 }
 
 TEST(BootWatch, TheConsoleShowsTheResultOfCloudInitInAGuestWithoutItsAgent) {
   const BootWatch::Signs signs{
-      .boot_began = began, .address = Address::has_answered, .uses_cloud_init = true};
+      .boot_began = began, .address = Address::answers, .uses_cloud_init = true};
   BootWatch watch;
   std::string log = std::string(cloud_init_begins) + agent_script_fails;
-  watch.take_console(log, began);
+  watch.take_console(log);
   EXPECT_EQ(stage(signs, 1h, watch), cloud_init);
-  watch.take_console(log += cloud_init_ends, began);
+  watch.take_console(log += cloud_init_ends);
   EXPECT_EQ(watch.observe(signs, began),
             (GuestBoot{
                 up, "cannot install the QEMU guest agent | Running module scripts_vendor failed"}));
-  watch.take_console(log.append(cloud_init_begins).append(cloud_init_ends), began);
+  watch.take_console(log.append(cloud_init_begins).append(cloud_init_ends));
   EXPECT_EQ(watch.observe(signs, began), GuestBoot{}) << "that was the failure of an earlier boot";
 }
 
-TEST(BootWatch, CloudInitIsUnobservedOnceTheConsoleOfAClosedGuestIsQuiet) {
-  const BootWatch::Signs signs{.boot_began = began,
-                               .address = Address::has_answered,
-                               .has_channel = false,
-                               .uses_cloud_init = true};
+TEST(BootWatch, AnAgentWithoutCommandsOrAPassedCheckDoesNotEndTheWaitForCloudInit) {
+  const BootWatch::Signs signs{
+      .boot_began = began, .readiness = Readiness::up, .uses_cloud_init = true};
   BootWatch watch;
-  watch.take_console(cloud_init_begins, began + 5min);
+  watch.take_console(cloud_init_begins);
+  EXPECT_EQ(watch.observe(signs, began).stage, cloud_init);
+  EXPECT_EQ(stage(signs, 1h, watch), cloud_init);
+  watch.take_console(std::string(cloud_init_begins) +
+                     "[  OK  ] Reached target cloud-init.target - Cloud-init target.\r\n");
+  EXPECT_EQ(stage(signs, 1h, watch), up);
+}
+
+TEST(BootWatch, CloudInitIsUnobservedInAGuestThatAnswersButShowsNothingOfIt) {
+  const BootWatch::Signs signs{
+      .boot_began = began, .address = Address::answers, .uses_cloud_init = true};
+  BootWatch watch;
+  EXPECT_EQ(watch.observe(signs, began + 5min).stage, cloud_init);
   EXPECT_EQ(stage(signs, 6min, watch), cloud_init);
-  watch.take_console(cloud_init_begins, began + 6min);
   EXPECT_EQ(stage(signs, 7min, watch), unobserved);
 }
 

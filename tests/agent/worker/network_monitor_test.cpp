@@ -40,15 +40,44 @@ class NetworkMonitorTest : public test::WorkerTest, NetworkProbe {
   NetworkFindings probe(const NetworkQuery& request) override {
     NetworkFindings found{{{"10.0.0.0/8", {}}}};
     for (const ProbeTarget& vm : request.targets) {
+      if (!probes_guests_) continue;
       found.targets[vm.instance] = fault_;
-      if (!fault_.empty()) found.silent.insert(vm.instance);
+      if (!fault_.empty() && !has_conflict_) found.silent.insert(vm.instance);
     }
     return found;
   }
 
   std::string fault_, shared_image_;
+  bool probes_guests_ = true, has_conflict_ = false;
   GuestAccess access_ = GuestAccess::qemu_agent;
 };
+
+// The guest is reset, and then has no guest agent.
+struct BootMonitorTest : NetworkMonitorTest {
+  GuestBoot::Stage stage_after_reset(Duration time) {
+    worker_->handle_command(command(3, ResetVm{{test::worker_term, 1}}));
+    executor_.run_for(200ms);
+    provider_.set_guest_silent(app1, true);
+    executor_.run_for(time);
+    return seen()->boot.stage;
+  }
+};
+
+TEST_F(BootMonitorTest, OnlyTheGuestsOwnAnswerEndsTheWait) {
+  fault_ = "another system uses its address";
+  has_conflict_ = true;
+  EXPECT_EQ(stage_after_reset(5min), GuestBoot::Stage::silent);
+  fault_.clear();
+  executor_.run_for(20s);
+  EXPECT_EQ(seen()->boot.stage, GuestBoot::Stage::up);
+}
+
+TEST_F(BootMonitorTest, AGuestThatNoProbeReachesIsNotAwaitedForever) {
+  probes_guests_ = false;
+  EXPECT_EQ(stage_after_reset(1min), GuestBoot::Stage::silent);
+  executor_.run_for(2min);
+  EXPECT_EQ(seen()->boot.stage, GuestBoot::Stage::unobserved);
+}
 
 struct SharedDiskMonitorTest : NetworkMonitorTest {
   SharedDiskMonitorTest() { shared_image_ = "/shared/nfs/a.img"; }
