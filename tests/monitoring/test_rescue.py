@@ -47,7 +47,7 @@ def test_a_guest_without_a_boot_sector_serves_again(cluster):
         appliances.run(ADDRESS, "dd if=/dev/zero of=/dev/vda bs=512 count=1 conv=fsync")
         page.begin("reset_vm")
         page.confirm(NAME)
-        page.shows("#job-bar", f"Reset {NAME} succeeded", seconds=SECONDS)
+        page.shows("#facts .state", "booting", seconds=SECONDS)
         with pytest.raises(OSError):
             disks.read(ADDRESS, disks.FILE)
 

@@ -141,4 +141,4 @@ def test_a_dead_server_does_not_affect_other_vms(cluster):
     apply(cluster, "local", 4, image=str(cluster.directory / "v4.raw"))
     cluster.wait_until(lambda: acknowledged(cluster, cluster.machines["node1"], "local"),
                        BOOT_SECONDS, "a VM with a local disk starts", poll=1)
-    assert Instance(cluster, "v4-vm-1").row()["state"] == "running"
+    assert Instance(cluster, "v4-vm-1").row()["state"] == "booting"  # Its guest never answers.

@@ -51,7 +51,7 @@ def test_a_vm_does_not_start_with_damaged_state(cluster):
 def test_the_firmware_of_other_machines_starts(cluster, machine, fields):
     """Secure Boot refuses the guest, which is not signed."""
     vault = Vault(cluster, machine, "10.77.3.4", disk_mode="local", shutdown_timeout="5s", **fields)
-    samples.apply(cluster, cluster.leader(), vault.manifest())
+    samples.apply(cluster, cluster.leader(), vault.manifest(), "--no-wait")
     expected = "Access Denied" if machine == "q35" else "BdsDxe: starting"
     cluster.wait_until(lambda: expected in samples.console(cluster, vault.name),
                        samples.BOOT_SECONDS, "the firmware has tried the disk")
