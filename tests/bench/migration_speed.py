@@ -47,6 +47,7 @@ def set_up_tls(cluster):
         run("openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt",
             "ec_paramgen_curve:P-256", "-subj", f"/CN={name}", "-keyout", f"{pki}/{name}-key.pem",
             "-out", f"{pki}/{name}-cert.pem", *options)
+        (pki / f"{name}-key.pem").chmod(0o644)  # QEMU's user reads it.
         for part in ("key", "cert"):  # QEMU's names have a hyphen, and libvirt's have none.
             shutil.copy(pki / f"{name}-{part}.pem", pki / f"{name}{part}.pem")
     issue("ca")
