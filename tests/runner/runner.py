@@ -31,10 +31,11 @@ TIERS = {
 }
 
 # The modules that also run on Debian 13, as debian13/NAME. The module `debian13` has the main promises.
-ON_DEBIAN_13 = ("plain", "host/test_host.py", "manual/test_manual.py", *(f"system/{name}.py" for name in (
+ON_DEBIAN_13 = ("plain", "host/test_host.py", "manual/test_manual.py", "ordinary/test_main_job.py", *(f"system/{name}.py" for name in (
     "backup/test_backup_changes", "backup/test_backup_during_sync", "backup/test_incremental",
     "failover/test_standby", "fencing/test_guard", "guests/test_firmware_replicated", "guests/test_tuning",
-    "migration/test_migration", "migration/test_migration_faults", "selftest/test_selftest",
+    "migration/test_migration", "migration/test_migration_faults", "migration/test_migration_link",
+    "selftest/test_selftest",
     "storage/test_closed_disk", "storage/test_failed_disk",
     "storage/test_incremental_resync", "storage/test_large_disk", "storage/test_rbd",
     "storage/test_replication", "storage/test_shared_block_device", "storage/test_snapshots")))
