@@ -16,7 +16,7 @@ void BootWatch::take_console(std::string_view log) {
 
 GuestBoot::Stage BootWatch::judge_stage(const Signs& signs, Time now) const {
   using enum GuestBoot::Stage;
-  using CloudInit = CloudInitResult::State;
+  using State = CloudInitResult::State;
   if (!first_answer_ && signs.address == Address::silent) return silent;
   // A guest that was found running has usually booted long ago, so it counts as up until a probe.
   if (!signs.boot_began)
@@ -24,8 +24,8 @@ GuestBoot::Stage BootWatch::judge_stage(const Signs& signs, Time now) const {
   if (!first_answer_ && signs.address == Address::not_probed_yet) return silent;
   if (signs.readiness == Readiness::ready) return up;
   if (signs.uses_cloud_init) {
-    if (cloud_init_.state == CloudInit::finished) return up;
-    if (cloud_init_.state == CloudInit::running) return cloud_init;
+    if (cloud_init_.state == State::finished) return up;
+    if (cloud_init_.state == State::running) return cloud_init;
     // The image may have no serial console, but cloud-init may yet bring the channel up.
     if (first_answer_) return now - *first_answer_ < usual_boot_time ? cloud_init : unobserved;
     if (signs.has_channel) return silent;
