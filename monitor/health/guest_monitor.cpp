@@ -619,8 +619,10 @@ void GuestMonitor::describe(Observed& observed) const {
   observed.readiness = readiness();
   observed.guest_error = error_;
   if (!knowledge_.boot.empty()) {
-    observed.boot = {is_cloud_init_pending() ? GuestBoot::Stage::cloud_init : GuestBoot::Stage::up,
-                     knowledge_.cloud_init.error};
+    using enum GuestBoot::Stage;
+    // A guest that falls silent before it is configured is usually on its way to a reboot.
+    const GuestBoot::Stage stage = answers_ || has_network_and_volumes_set_up() ? up : silent;
+    observed.boot = {is_cloud_init_pending() ? cloud_init : stage, knowledge_.cloud_init.error};
   }
   observed.network_digest = knowledge_.network_digest;
   observed.checks_digest = checks_.digest();

@@ -79,6 +79,15 @@ TEST_F(BootMonitorTest, AGuestThatNoProbeReachesIsNotAwaitedForever) {
   EXPECT_EQ(seen()->boot.stage, GuestBoot::Stage::unobserved);
 }
 
+TEST_F(BootMonitorTest, AGuestThatFallsSilentBeforeItIsConfiguredIsAwaitedAgain) {
+  worker_->handle_command(command(3, ResetVm{{test::worker_term, 1}}));
+  executor_.run_for(10s);
+  ASSERT_TRUE(seen()->takes_commands() && seen()->network_digest.empty());
+  provider_.set_guest_silent(app1, true);
+  ASSERT_TRUE(executor_.run_until([this] { return !seen()->takes_commands(); }, 30s));
+  EXPECT_EQ(seen()->boot.stage, GuestBoot::Stage::silent);
+}
+
 struct SharedDiskMonitorTest : NetworkMonitorTest {
   SharedDiskMonitorTest() { shared_image_ = "/shared/nfs/a.img"; }
 };
