@@ -1,5 +1,7 @@
 #include "resources/guest/cloud_init_result.hpp"
 
+#include <fmt/core.h>
+
 #include <ranges>
 
 #include "resources/common/text.hpp"
@@ -9,13 +11,17 @@ namespace {
 
 constexpr std::size_t cloud_init_error_max = 900;
 
-std::string name_failure_file() {
-  return "\nfailure=" + std::string(cloud_init_failure_file) + "\n";
+// This file in the guest exists from a disk's first boot until the log of that boot has been read.
+constexpr std::string_view unchecked_file = "/var/lib/cloud/instance/cierzo-unchecked";
+
+std::string name_files() {
+  return fmt::format("\nfailure={} unchecked={}\n", cloud_init_failure_file, unchecked_file);
 }
 
 // cloud-init may still be installing packages, and rewrites /etc/hosts at each boot. Its result has
-// one error on each line. Its recoverable errors are in another file, and are only warnings. A
-// failure is kept once in a boot, so that an administrator can remove it.
+// one error on each line. Only its log shows that it has discarded the user's configuration, or has
+// failed before a reboot. Most other warnings are harmless. A failure is kept once in a boot, so
+// that an administrator can remove it.
 constexpr std::string_view await_cloud_init_part =
     R"sh(if ! command -v cloud-init >/dev/null; then
   echo "cloud-init is not installed in this image; set \`guest_setup: agent\` in the manifest"
@@ -31,13 +37,29 @@ if [ ! -e $result ]; then
 fi
 if [ -e $result ] && [ ! -s $failure ] && ! is_of_this_boot /run/cierzo/network; then
   errors=$(sed -n '/"errors": \[$/,/^ *\]/s/^ *"\(.*\)",\{0,1\}$/\1/p' $result)
+  [ -n "$errors" ] || [ ! -e $unchecked ] || errors=$(awk '
+    /targeting instance id: .* new=True$/ { found = "" }
+    /WARNING.: (Failed loading yaml|Running module .* failed$|Ignoring jinja|Unhandled non-multi)/ {
+      sub(/^[^]]*]: /, ""); sub(/ .<module .*>. /, " ")
+      if (!index(found, $0)) found = found $0 "\n"
+    }
+    END { printf "%s", found }' /var/log/cloud-init.log 2>/dev/null)
   [ -z "$errors" ] || { printf '%s\n' "$errors" | cut -c 1-400 | head -n 3 >$failure && sync; }
 fi
+[ ! -e $result ] || rm -f $unchecked
 )sh";
 
-constexpr std::string_view probe_cloud_init_part =
-    R"sh([ ! -e /run/cloud-init/status.json ] || [ -e /run/cloud-init/result.json ] ||
-  echo "cloud-init running"
+// `power_state` acts after cloud-init has written its result. The wait for it is limited, because
+// the shutdown may fail.
+constexpr std::string_view probe_cloud_init_part = R"sh(is_shutdown_due() {
+  [ -e $unchecked ] && [ -n "$(find /run/cloud-init/result.json -mmin -2)" ] && awk '
+    / running .init-local. |check_condition .*(not met|do not apply)/ { due = 0 }
+    /ends, will execute: .* now( |$)/ { due = 1 }
+    END { exit !due }' /var/log/cloud-init.log 2>/dev/null
+}
+if [ -e /run/cloud-init/status.json ]; then
+  [ -e /run/cloud-init/result.json ] && ! is_shutdown_due || echo "cloud-init running"
+fi
 [ ! -f $failure ] || while read -r line; do printf '%s\n' "cloud-init error $line"; done <$failure
 )sh";
 
@@ -61,9 +83,15 @@ std::string_view console_message(std::string_view line) {
 
 }  // namespace
 
-std::string await_cloud_init_snippet() { return name_failure_file().append(await_cloud_init_part); }
+// The last stage of a disk's first boot creates the semaphore.
+std::string mark_first_boot_snippet() {
+  return fmt::format("[ -e /var/lib/cloud/instance/sem/config_scripts_user ] || touch {}\n",
+                     unchecked_file);
+}
 
-std::string probe_cloud_init_snippet() { return name_failure_file().append(probe_cloud_init_part); }
+std::string await_cloud_init_snippet() { return name_files().append(await_cloud_init_part); }
+
+std::string probe_cloud_init_snippet() { return name_files().append(probe_cloud_init_part); }
 
 bool read_cloud_init_line(std::string_view line, CloudInitResult& result) {
   constexpr std::string_view error_prefix = "cloud-init error ";
@@ -93,6 +121,8 @@ CloudInitResult read_cloud_init_console(std::string_view console) {
     } else if (message.starts_with("Running module ") && message.ends_with(" failed")) {
       if (!result.error.empty()) continue;
       result.error = brief(messages.append(message.substr(0, message.find(" ("))) + " failed");
+    } else if (message.starts_with("Failed loading yaml blob")) {
+      result.error = brief(std::string(message));
     } else if (line.contains("cloud-init[")) {
       messages.append(message).append("\n");
     }

@@ -18,11 +18,15 @@ struct CloudInitResult {
   bool operator==(const CloudInitResult&) const = default;
 };
 
+// Returns the shell code for a boothook, which makes the snippets below examine the first boot.
+[[nodiscard]] std::string mark_first_boot_snippet();
+
 // Returns the shell code that waits for up to a minute until cloud-init has finished, and keeps its
 // errors in cloud_init_failure_file. The code exits with 1 if cloud-init is missing or still runs.
 [[nodiscard]] std::string await_cloud_init_snippet();
 
-// Returns the shell code that prints the lines for read_cloud_init_line(). It starts no process.
+// Returns the shell code that prints the lines for read_cloud_init_line(). It starts no process
+// once a disk's first setup is over.
 [[nodiscard]] std::string probe_cloud_init_snippet();
 // Adds a line of the probe's output to the result. Returns false if it is about something else.
 bool read_cloud_init_line(std::string_view line, CloudInitResult& result);

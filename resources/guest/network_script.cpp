@@ -172,7 +172,8 @@ std::string check_addresses_snippet(const std::vector<GuestInterface>& interface
     case "$(ip addr show)" in *" $address/"*) continue 2 ;; esac
     sleep $pause
   done
-  echo "cloud-init did not set the address $address; check in the guest: cloud-init status --long"
+  echo "cloud-init did not set the address $address. If you have edited the guest's network" \
+    "settings, set it there too; otherwise check in the guest: cloud-init status --long"
   exit 1
 done
 )sh";

@@ -3,9 +3,11 @@
 #include <vector>
 
 #include "manifests/join.hpp"
+#include "resources/common/digest.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/guest/cloud_init_result.hpp"
 
 namespace cierzo {
 namespace {
@@ -71,11 +73,37 @@ fi
 :
 )sh";
 
-std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
-  if (instance.access == GuestAccess::qemu_agent) return agent_script;
-  if (instance.access == GuestAccess::none) return no_user_data;
-  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures and monitors this VM over SSH.\n" +
-         authorize_key_script(instance.ssh.user, ssh_key);
+// cloud-init applies network-config only for a new instance ID, which would also repeat the user's
+// commands and replace the host keys. This script makes it apply a changed one in an extra boot,
+// unless somebody has edited the files that cloud-init wrote. The record's time says when that was.
+constexpr const char* network_script = R"sh(record=/var/lib/cloud/instance/cierzo-network
+request=/etc/cloud/cloud.cfg.d/99-cierzo-network.cfg
+is_edited() {
+  find /etc/netplan /etc/network/interfaces.d /etc/NetworkManager/system-connections \
+    /etc/sysconfig/network* /etc/systemd/network -type f -newer $record \
+    \( -name '*cloud-init*' -o -name 'ifcfg-*' \) 2>/dev/null | grep -q .
+}
+if [ -e $request ]; then
+  rm $request
+  echo "$network" >$record
+elif [ ! -s $record ]; then
+  echo "$network" >$record && touch -r /var/lib/cloud/instance/sem/consume_data $record
+elif [ "$(cat $record)" != "$network" ] && ! is_edited; then
+  echo 'updates: {network: {when: [boot]}}' >$request && sync && reboot
+fi
+)sh";
+
+// cloud-init runs a boothook early in every boot, before the guest agent and sshd start.
+std::string vendor_data(const Instance& instance, const std::string& network,
+                        const std::string& ssh_key) {
+  std::string hook = "#cloud-boothook\n#!/bin/sh\n# Cierzo manages this VM.\n" +
+                     mark_first_boot_snippet() + "network=" + shell_quote(sha256(network)) + "\n" +
+                     network_script;
+  if (instance.access == GuestAccess::none) return hook;
+  if (instance.access == GuestAccess::ssh)
+    return hook + authorize_key_script(instance.ssh.user, ssh_key);
+  return "#cloud-config-archive\n- " + json_string(hook) + "\n- " + json_string(agent_script) +
+         "\n";
 }
 
 std::string json_list(const std::vector<std::string>& texts) {
@@ -141,10 +169,11 @@ std::map<std::string, std::string> seed_files(const Instance& instance,
                                               const std::string& disk_id,
                                               const std::string& ssh_key) {
   const std::string& user_data = instance.cloud_init.user_data.reveal();
+  const std::string network = network_config(interfaces);
   return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
-          {"network-config", network_config(interfaces)},
+          {"network-config", network},
           {"user-data", user_data.empty() ? no_user_data : user_data},
-          {"vendor-data", vendor_data(instance, ssh_key)}};
+          {"vendor-data", vendor_data(instance, network, ssh_key)}};
 }
 
 }  // namespace cierzo

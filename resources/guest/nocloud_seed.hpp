@@ -21,6 +21,7 @@ inline constexpr const char* seed_label = "CIDATA";
 //   unmanaged ones.
 // - user-data: the manifest's, verbatim. cloud-init gives it precedence over vendor-data.
 // - vendor-data: installs the guest agent or, with `channel: ssh`, authorizes the public `ssh_key`.
+//   It also makes a changed network-config take effect.
 //
 // `disk_id` must not change while the disk exists. For a new ID, cloud-init creates new host keys
 // and runs user-data again.

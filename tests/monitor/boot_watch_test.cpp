@@ -79,6 +79,16 @@ TEST(BootWatch, TheConsoleShowsTheResultOfCloudInitInAGuestWithoutItsAgent) {
   EXPECT_EQ(watch.observe(signs, began), GuestBoot{}) << "that was the failure of an earlier boot";
 }
 
+TEST(BootWatch, TheConsoleShowsThatCloudInitHasDiscardedItsConfiguration) {
+  BootWatch watch;
+  watch.take_console(std::string(cloud_init_begins) +
+                     "cloud-init[4]: 2027-01-10 - util.py[WARNING]: Failed loading yaml blob.\r\n" +
+                     cloud_init_ends);
+  EXPECT_EQ(watch.observe(
+                {.boot_began = began, .address = Address::answers, .uses_cloud_init = true}, began),
+            (GuestBoot{up, "Failed loading yaml blob."}));
+}
+
 TEST(BootWatch, AnAgentWithoutCommandsOrAPassedCheckDoesNotEndTheWaitForCloudInit) {
   const BootWatch::Signs signs{
       .boot_began = began, .readiness = Readiness::up, .uses_cloud_init = true};

@@ -10,6 +10,7 @@
 #include <fstream>
 #include <thread>
 
+#include "resources/guest/nocloud_seed.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/support/drivers/script_purpose.hpp"
@@ -35,6 +36,7 @@ class Sandbox : public testing::TestWithParam<const char*> {
     fs::create_directories(directory_ / "run");
     fs::create_directories(directory_ / "etc");
     fs::create_directories(directory_ / "lib");
+    fs::create_directories(directory_ / "log");
     set_boot("boot-1");
   }
   void TearDown() override {
@@ -55,7 +57,8 @@ class Sandbox : public testing::TestWithParam<const char*> {
     const std::string outer =
         "d=" + directory_.string() +
         "; mount --bind $d/run /run && mount --bind $d/etc /etc && mount --bind $d/lib /var/lib &&"
-        " mount --bind $d/boot_id /proc/sys/kernel/random/boot_id &&"
+        " mount --bind $d/log /var/log && mount --bind $d/boot_id /proc/sys/kernel/random/boot_id "
+        "&&"
         " mount -t sysfs sys /sys && ip link set lo up &&"
         " ip link add eth7 address 52:54:00:aa:bb:01 type veth peer name other || exit 99\n" +
         std::string(GetParam()) +
@@ -97,6 +100,34 @@ class Sandbox : public testing::TestWithParam<const char*> {
     script.kind = kind;
     script.member = {{"f-node-2"}, {"node"}, "10.0.0.12", 2};
     return script;
+  }
+
+  // Runs the boothook of the seed for a VM with this address. `reboot` only prints its name.
+  void run_boothook(const std::string& address) {
+    for (const char* name : {"run/bin", "run/cloud-init", "lib/cloud/instance/sem", "etc/netplan",
+                             "etc/cloud/cloud.cfg.d"})
+      fs::create_directories(directory_ / name);
+    if (!fs::exists(directory_ / "run/bin/cloud-init")) {
+      write("lib/cloud/instance/sem/consume_data", "");
+      fs::create_symlink("/bin/true", directory_ / "run/bin/cloud-init");
+      // Debian's awk is a link through /etc, which the sandbox replaces.
+      fs::create_symlink(fs::canonical("/usr/bin/awk"), directory_ / "run/bin/awk");
+    }
+    Instance instance;
+    instance.access = GuestAccess::none;
+    const GuestInterface interface {
+      {}, Addressing::fixed, {
+        { address, 16 }
+      }
+    };
+    ASSERT_EQ(run("reboot() { echo reboot; }\n" +
+                  seed_files(instance, {interface}, "disk").at("vendor-data")),
+              0)
+        << printed_;
+  }
+  CloudInitResult probe_cloud_init() {
+    EXPECT_EQ(run("PATH=/run/bin:$PATH\n" + probe_script()), 0);
+    return read_probe(printed_).cloud_init;
   }
 
   fs::path directory_;
@@ -600,6 +631,68 @@ TEST_P(Sandbox, a_failure_of_cloud_init_is_reported_until_it_is_removed) {
   fs::remove(directory_ / "lib/cloud/instance/cierzo-failure");
   ASSERT_EQ(configure_guest(), 0) << printed_;
   EXPECT_EQ(probe().cloud_init, CloudInitResult{});
+}
+
+TEST_P(Sandbox, a_failure_that_only_the_log_of_the_first_boot_shows_is_reported_once) {
+  const auto configure_guest = [&](const std::string& boot) {
+    set_boot(boot);
+    run_boothook("10.77.1.11");
+    write("lib/cloud/instance/sem/config_scripts_user", "");
+    write("run/cloud-init/result.json", "{\n \"v1\": {\n  \"errors\": []\n }\n}\n");
+    const Configure configure{{}, "", "", "web-server-1", "", "n1", NetworkBy::cloud_init};
+    EXPECT_EQ(run("PATH=/run/bin:$PATH\n" + configure_script(configure, {})), 0) << printed_;
+    return probe_cloud_init().error;
+  };
+  write("log/cloud-init.log",
+        R"(1 - log_util.py[WARNING]: Running module of_the_image (<module 'a'>) failed
+2 - main.py[DEBUG]: [local] init will now be targeting instance id: disk. new=True
+3 - util.py[WARNING]: Failed loading yaml blob. Invalid format at line 4
+3 - util.py[WARNING]: Failed loading yaml blob. Invalid format at line 4
+4 - schema.py[WARNING]: cloud-config failed schema validation!
+5 - log_util.py[WARNING]: Running module scripts_user (<module 'b' from '/b.py'>) failed
+6 - main.py[DEBUG]: [local] init will now be targeting instance id: disk. new=False
+)");
+  EXPECT_EQ(
+      configure_guest("boot-1"),
+      "Failed loading yaml blob. Invalid format at line 4 | Running module scripts_user failed");
+  fs::remove(directory_ / "lib/cloud/instance/cierzo-failure");
+  EXPECT_EQ(configure_guest("boot-2"), "");
+}
+
+TEST_P(Sandbox, cloud_init_has_not_finished_while_its_reboot_is_due) {
+  run_boothook("10.77.1.11");
+  write("run/cloud-init/status.json", "{}");
+  write("run/cloud-init/result.json", "{}");
+  const auto runs_with = [&](const std::string& log) {
+    write("log/cloud-init.log", log);
+    return probe_cloud_init().state == CloudInitResult::State::running;
+  };
+  const std::string due = "[DEBUG]: After pid 7 ends, will execute: shutdown -r now\n";
+  EXPECT_TRUE(runs_with(due));
+  EXPECT_FALSE(runs_with("[DEBUG]: After pid 7 ends, will execute: shutdown -r +30\n"));
+  EXPECT_FALSE(runs_with(due + "check_condition command (false): exited 1. condition not met.\n"));
+  EXPECT_FALSE(runs_with(due + "[DEBUG]: Cloud-init v. 25.1.4 running 'init-local' at Sun\n"));
+  fs::last_write_time(directory_ / "run/cloud-init/result.json",
+                      fs::file_time_type::clock::now() - std::chrono::minutes(5));
+  EXPECT_FALSE(runs_with(due)) << "the shutdown has failed";
+}
+
+TEST_P(Sandbox, a_changed_network_takes_one_extra_boot_unless_the_guest_has_its_own) {
+  const auto boot_with = [&](const std::string& address) {
+    run_boothook(address);
+    return printed_ + read("etc/cloud/cloud.cfg.d/99-cierzo-network.cfg");
+  };
+  EXPECT_EQ(boot_with("10.77.1.11"), "");
+  EXPECT_EQ(boot_with("10.77.1.11"), "");
+  EXPECT_EQ(boot_with("10.77.1.12"), "reboot\nupdates: {network: {when: [boot]}}\n");
+  write("etc/netplan/50-cloud-init.yaml", "from cloud-init");
+  EXPECT_EQ(boot_with("10.77.1.12"), "");
+  EXPECT_EQ(boot_with("10.77.1.12"), "");
+  EXPECT_TRUE(boot_with("10.77.1.13").starts_with("reboot\n"));
+  EXPECT_EQ(boot_with("10.77.1.13"), "");
+  fs::last_write_time(directory_ / "etc/netplan/50-cloud-init.yaml",
+                      fs::file_time_type::clock::now() + std::chrono::minutes(5));
+  EXPECT_EQ(boot_with("10.77.1.14"), "");
 }
 
 TEST_P(Sandbox, network_image_changes_nothing) {
