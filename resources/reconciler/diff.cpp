@@ -366,6 +366,33 @@ void add_login_effects(const DesiredResource& before, const DesiredResource& aft
   }
 }
 
+// cloud-init reads user data and keys once for each disk, so a removed key would silently stay.
+void add_cloud_init_effects(const DesiredResource& before, const DesiredResource& after,
+                            Difference& to) {
+  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) return;
+  const ByName old = by_name(before);
+  std::vector<std::string> with_user_data, with_keys;
+  for (const Instance& now : after.instances) {
+    const Instance* was = value_or(old, now.name);
+    if (!was || was->image != now.image || now.network != NetworkBy::cloud_init) continue;
+    if (was->cloud_init.user_data != now.cloud_init.user_data)
+      with_user_data.push_back(now.name.value);
+    if (was->cloud_init.ssh_keys != now.cloud_init.ssh_keys) with_keys.push_back(now.name.value);
+  }
+  if (!with_user_data.empty()) {
+    to.effects.push_back(
+        "VMs that apply the new user_data only on a new disk, or after `cloud-init clean` and a "
+        "restart: " +
+        listed(with_user_data));
+  }
+  if (!with_keys.empty()) {
+    to.effects.push_back(
+        "VMs that keep their old SSH keys, removed ones too, until you edit authorized_keys in "
+        "the guest: " +
+        listed(with_keys));
+  }
+}
+
 // True when the change turns rolling updates on, which restarts VMs that are already outdated.
 bool enables_rolling_update(const DesiredResource& before, const DesiredResource& after) {
   return before.resource->update == Update::manual && after.resource->update == Update::rolling;
@@ -379,9 +406,9 @@ bool is_replaced(const DesiredResource& after, const Instance& instance, const C
 }
 
 bool changes_network(const ClusterState& cluster, const Instance& before, const Instance& after) {
-  return after.interfaces.empty() && before.address != after.address &&
+  return before.address != after.address &&
          std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
-           return !network_difference(host.networks, before.address, after.address).empty();
+           return !address_difference(host, after, before.address).empty();
          });
 }
 
@@ -595,6 +622,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   if (before) add_identity_effects(*before, after, made);
   if (before) add_rollout_effects(*before, after, made);
   if (before) add_login_effects(*before, after, made);
+  if (before) add_cloud_init_effects(*before, after, made);
   add_standby_effects(before, after, made);
   const std::size_t effects_on_hosts = made.effects.size();
   add_cloud_effects(before ? before->resource.get() : nullptr, *after.resource, made);

@@ -64,6 +64,16 @@ bool has_volumes_or_snapshots(const HostView& host, const Instance& instance) {
          find_by(host.snapshot_holders, &SnapshotHolder::instance, instance.name) != nullptr;
 }
 
+// Only a start connects a VM to another network, or gives cloud-init a new seed.
+std::string address_difference(const HostView& host, const Instance& instance,
+                               const std::string& from) {
+  // Interfaces are part of the VmSpec.
+  if (!instance.interfaces.empty() || from.empty() || from == instance.address) return {};
+  if (instance.network == NetworkBy::cloud_init)
+    return "address " + from + " -> " + instance.address;
+  return network_difference(host.networks, from, instance.address);
+}
+
 std::string outdated_settings(const HostView& host, const Instance& instance, const Observed& vm) {
   if (vm.is_in_rescue()) return {};
   const std::string spec = outdated_spec(instance, vm);

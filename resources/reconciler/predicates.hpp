@@ -65,12 +65,14 @@ namespace cierzo {
 // True when the action stops the VM, or runs a `drain` or `stop` script.
 [[nodiscard]] bool ends_service(const ActionSpec& work);
 
-// Describes the difference if the VM was started on another network than the one that its declared
-// address belongs to on this host; otherwise empty. Only a restart changes the VM's network.
+// Describes why a VM that was started with the address `from` needs a restart on this host to get
+// its declared one, or returns an empty string.
+[[nodiscard]] std::string address_difference(const HostView& host, const Instance& instance,
+                                             const std::string& from);
+
 [[nodiscard]] inline std::string outdated_network(const HostView& host, const Instance& instance,
                                                   const Observed& vm) {
-  if (!instance.interfaces.empty()) return {};  // They are part of the VmSpec.
-  return network_difference(host.networks, vm.started_with_address, instance.address);
+  return address_difference(host, instance, vm.started_with_address);
 }
 
 // These two describe how a VM's settings differ from the declared ones. The result is empty unless

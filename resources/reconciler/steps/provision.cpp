@@ -150,13 +150,13 @@ Decision configure_network(Context& ctx, const Subject& s) {
       return ctx.emit(s.name, vm.host, make_stop(s.instance, vm),
                       has_other_interfaces
                           ? "its guest has rebooted, and its interfaces have changed"
-                          : "its guest has rebooted, and its address is on another network");
+                          : "its guest has rebooted, and its address needs a restart");
     }
     if (!restart_reason(ctx.cluster, s.desired, s.instance, vm).empty()) return Decision::pass();
     return ctx.block(s.name, ReasonCode::update_blocked,
                      has_other_interfaces
                          ? "its interfaces have changed"
-                         : "its address " + s.instance.address + " is on another network");
+                         : "its address " + s.instance.address + " needs a restart");
   }
   if (const Decision decision = await_released_addresses(ctx, s.instance)) return decision;
   const char* what = mounted_volumes(s.instance.volumes).empty()
