@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "manifests/source.hpp"
-#include "manifests/yaml_tree.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/schema/cloud_config.hpp"
 
 namespace cierzo {
 namespace {
@@ -18,17 +18,12 @@ using manifests::Value;
 constexpr std::size_t user_data_max = 64 * 1024;
 constexpr std::size_t keys_max = 64, key_max = 16 * 1024;
 
-// The prefixes by which cloud-init recognizes a format ("User data formats" in its documentation).
-constexpr std::string_view user_data_forms[] = {
-    "#cloud-config", "#!",           "#include",      "#cloud-boothook",
-    "#part-handler", "## template:", "Content-Type:", "MIME-Version:"};
-
 // Reads the file with a secret that the value names. Returns none after reporting an error.
 std::optional<std::string> read_secret_file(const Value& value, const std::string& expected,
-                                            const FileReader& read_file,
-                                            const FieldReport& report) {
+                                            const FileReader& read_file, const FieldReport& report,
+                                            const std::string& hint = {}) {
   const auto* path = value.get<std::string>();
-  if (path && path->starts_with('/')) return report.read_text(*path, value.at, read_file);
+  if (path && path->starts_with('/')) return report.read_text(*path, value.at, read_file, hint);
   report.error(value.at, expected);  // The value may be the secret itself, so it is not quoted.
   return std::nullopt;
 }
@@ -76,39 +71,19 @@ void add_key_file(const std::string& text, const std::string& path, const FieldR
 std::string read_user_data(const Value& value, const FileReader& read_file,
                            const FieldReport& report) {
   if (scalar_text(value) == stored_secret) return stored_secret;
-  const auto text =
-      read_secret_file(value, "must be the absolute path of a file", read_file, report);
+  const auto text = read_secret_file(value, "must be the absolute path of a file", read_file,
+                                     report, ", not compressed");
   if (!text) return {};
   const std::string& path = *value.get<std::string>();
   if (text->size() > user_data_max) {
     report.error(value.at, path + ": larger than 64 KiB; use `#include` to load the rest");
     return {};
   }
-  if (std::ranges::any_of(user_data_forms, [&](auto form) { return text->starts_with(form); }))
-    return *text;
+  if (has_user_data_format(*text)) return *text;
   report.error({path, 1, 1},
                "the first line must name the format, such as #cloud-config or #!/bin/sh, or "
                "cloud-init ignores the file");
   return {};
-}
-
-void check_cloud_config(const std::string& text, const std::string& path,
-                        const FieldReport& report) {
-  if (!text.starts_with("#cloud-config")) return;
-  using Kind = manifests::YamlNode::Kind;
-  const manifests::YamlTree tree = manifests::parse_yaml_tree(text, path);
-  // The variants of the format, such as #cloud-config-archive, are lists.
-  const bool needs_keys = !text.starts_with("#cloud-config-");
-  if (const auto& error = tree.syntax_error) {
-    report.error(error->at, "cloud-init would ignore this file: " + error->what +
-                                (error->expected.empty() ? "" : ": " + error->expected));
-  } else if (needs_keys && tree.root.kind != Kind::mapping && tree.root.kind != Kind::null) {
-    report.error(tree.root.at,
-                 "cloud-init would ignore this file: it must have 'key: value' lines");
-  } else if (const auto& duplicate = tree.duplicate_key) {
-    report.warn(duplicate->at, duplicate->what + ": " + duplicate->expected +
-                                   "; cloud-init uses only the last one");
-  }
 }
 
 std::string read_private_key(const Value& value, const FileReader& read_file,

@@ -14,11 +14,6 @@ namespace cierzo {
 [[nodiscard]] std::string read_user_data(const manifests::Value& value, const FileReader& read_file,
                                          const FieldReport& report);
 
-// Reports a cloud-config that is not YAML, which cloud-init would ignore with a mere warning. It is
-// for manifests only, because a stored resource or a backup with such a file must stay usable.
-void check_cloud_config(const std::string& text, const std::string& path,
-                        const FieldReport& report);
-
 // Parses `ssh_authorized_keys`: a public key, a file of keys, or a list of these.
 [[nodiscard]] std::vector<std::string> read_ssh_keys(const manifests::Value& value,
                                                      const FileReader& read_file,

@@ -25,6 +25,7 @@
 #include "resources/schema/checks/installation.hpp"
 #include "resources/schema/checks/standby.hpp"
 #include "resources/schema/cloud/overflow_settings.hpp"
+#include "resources/schema/cloud_config.hpp"
 #include "resources/schema/cloud_init.hpp"
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
@@ -333,10 +334,7 @@ class ResourceReader {
   void read_cloud_init(const Entry& entry) {
     for_cloud_init_.push_back(&entry);
     if (entry.key == "user_data") {
-      const std::string text = read_user_data(entry.value, read_file_, field(entry.key));
-      if (!text.empty())
-        check_cloud_config(text, *entry.value.get<std::string>(), field(entry.key));
-      resource_.cloud_init.user_data = text;
+      resource_.cloud_init.user_data = read_user_data(entry.value, read_file_, field(entry.key));
     } else {
       resource_.cloud_init.ssh_keys = read_ssh_keys(entry.value, read_file_, field(entry.key));
     }
@@ -375,6 +373,13 @@ class ResourceReader {
 
   // Rejects cloud-init attributes without `guest_setup: cloud-init`, unless a role uses them.
   void check_cloud_init(bool used_by_role) {
+    const CloudInit& given = resource_.cloud_init;
+    for (const Entry* entry : for_cloud_init_) {
+      const auto* path = entry->value.get<std::string>();
+      if (entry->key == "user_data" && path)
+        check_cloud_config(given.user_data.reveal(), *path, !given.ssh_keys.empty(),
+                           field(entry->key));
+    }
     if (resource_.network == NetworkBy::cloud_init) return;
     resource_.cloud_init = {};
     for (const Entry* entry : for_cloud_init_) {

@@ -4,8 +4,10 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/network/network.hpp"
+#include "resources/reconciler/diff.hpp"
 #include "resources/schema/export/validation.hpp"
 #include "tests/resources/read.hpp"
 
@@ -34,7 +36,8 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
   const std::string manifest =
       "web:\n  a:\n    ensure: running\n    guest_setup: cloud-init\n    user_data: /data\n"
       "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
-  for (const std::string form : {"## template: jinja\n#cloud-config\n", "MIME-Version: 1.0\n"}) {
+  for (const std::string form : {"## template: jinja\n#cloud-config\n", "MIME-Version: 1.0\n",
+                                 "\r\n #Cloud-Config\n", "content-type: text/x\n"}) {
     const Read read = read_manifest(manifest, "m.yaml", {{"/data", form}});
     EXPECT_EQ(read.messages, Lines{});
     ASSERT_TRUE(read.resource);
@@ -42,11 +45,64 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
   }
 }
 
-Lines messages_for_cloud_config(const std::string& text) {
+Lines messages_for_user_data(const std::string& text, const std::string& attributes = {}) {
   const std::string manifest =
       "web:\n  a:\n    ensure: running\n    guest_setup: cloud-init\n    user_data: /data\n"
       "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
-  return read_manifest(manifest, "m.yaml", {{"/data", "#cloud-config" + text}}).messages;
+  return read_manifest(manifest + attributes, "m.yaml", {{"/data", text}}).messages;
+}
+
+Lines messages_for_cloud_config(const std::string& text) {
+  return messages_for_user_data("#cloud-config" + text);
+}
+
+TEST(Seed, UserDataThatIsRefusedGetsTheTrueCause) {
+  EXPECT_EQ(
+      messages_for_user_data("\x1f\x8b\x08"),
+      Lines{"/data:1:2: web.a.user_data: invalid UTF-8: save the file as UTF-8, not compressed"});
+  EXPECT_EQ(messages_for_user_data("\n#Cloud-Config\n- nginx\n"),
+            Lines{"/data:3:1: web.a.user_data: cloud-init would ignore this file: it must have "
+                  "'key: value' lines"});
+}
+
+TEST(Seed, AMisspelledKeyOfACloudConfigIsAWarning) {
+  EXPECT_EQ(messages_for_cloud_config("\npackage: [a]\nuser: a\nrunCmd: [a]\nmy_anchors: 1\n"),
+            (Lines{"/data:2:1: warning: web.a.user_data: cloud-init ignores 'package'; did you "
+                   "mean 'packages'?",
+                   "/data:4:1: warning: web.a.user_data: cloud-init ignores 'runCmd'; did you mean "
+                   "'runcmd'?"}));
+}
+
+TEST(Seed, KeysThatWouldReachNoUserAreAWarning) {
+  const std::string keys = "    ssh_authorized_keys: ssh-ed25519 AAAAC3 ana\n";
+  EXPECT_EQ(messages_for_user_data("#cloud-config\nusers: [{name: ana}]\n", keys),
+            Lines{"/data:2:8: warning: web.a.user_data: without `- default` in `users`, no user "
+                  "gets the manifest's ssh_authorized_keys"});
+  EXPECT_EQ(messages_for_user_data("#cloud-config\nusers: [default, {name: ana}]\n", keys),
+            Lines{});
+  EXPECT_EQ(messages_for_user_data("#cloud-config\nusers: [{name: ana}]\n"), Lines{});
+}
+
+TEST(Seed, ThePlanNamesTheVmsThatKeepTheirKeysAndUserData) {
+  const auto with = [](const std::string& key, const std::string& command,
+                       const std::string& image) {
+    const Read read = read_manifest(
+        "generic:\n  a: {ensure: running, guest_setup: cloud-init, user_data: /data,\n"
+        "      ssh_authorized_keys: ssh-ed25519 AAAA" +
+            key + ", vm: [10.0.0.1, " + image + "]}\n",
+        "m.yaml", {{"/data", "#!/bin/sh\n" + command}});
+    return make_desired(std::make_shared<Resource>(read.resource.value()),
+                        std::make_shared<Type>(read.own_type.value()));
+  };
+  const DesiredResource before = with("old", "old", "a");
+  EXPECT_EQ(difference(&before, with("new", "old", "a")).effects,
+            Lines{"VMs that keep their old SSH keys, removed ones too, until you edit "
+                  "authorized_keys in the guest: a-vm-1"});
+  EXPECT_EQ(difference(&before, with("old", "new", "a")).effects,
+            Lines{"VMs that apply the new user_data only on a new disk, or after `cloud-init "
+                  "clean` and a restart: a-vm-1"});
+  EXPECT_EQ(difference(&before, with("new", "new", "b")).effects,
+            difference(&before, with("old", "old", "b")).effects);
 }
 
 TEST(Seed, ACloudConfigThatIsNotYamlIsRefusedWithoutQuotingItsSecrets) {
