@@ -17,8 +17,8 @@ const Registration hosts_subcommand(
      .summary = "Show the state, vote and free capacity of each host",
      .description = R"(
 A host is online, unreachable (no heartbeat), lost (its lease has expired),
-stopped (its agent was stopped, but its VMs still run) or unjoined (not seen
-since a cluster recovery).
+stopped (its agent was stopped; any VMs that it had still run) or unjoined
+(not seen since a cluster recovery).
 )",
      .examples = {"agentctl host list"}},
     run_hosts);
