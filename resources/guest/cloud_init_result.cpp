@@ -14,8 +14,19 @@ constexpr std::size_t cloud_init_error_max = 900;
 // This file in the guest exists from a disk's first boot until the log of that boot has been read.
 constexpr std::string_view unchecked_file = "/var/lib/cloud/instance/cierzo-unchecked";
 
-std::string name_files() {
-  return fmt::format("\nfailure={} unchecked={}\n", cloud_init_failure_file, unchecked_file);
+// `power_state` acts after cloud-init has written its result. The wait for it is limited, because
+// the shutdown may fail. The pattern has the forms of an immediate one, also for Alpine.
+constexpr std::string_view shutdown_function = R"sh(is_shutdown_due() {
+  [ -e $unchecked ] && [ -n "$(find /run/cloud-init/result.json -mmin -2 2>/dev/null)" ] && awk '
+    / running .init-local. |check_condition .*(not met|do not apply)/ { due = 0 }
+    /ends, will execute: .* (now|[+]0|-d 0)( |$)/ { due = 1 }
+    END { exit !due }' /var/log/cloud-init.log 2>/dev/null
+}
+)sh";
+
+std::string make_prelude() {
+  return fmt::format("\nfailure={} unchecked={}\n{}", cloud_init_failure_file, unchecked_file,
+                     shutdown_function);
 }
 
 // cloud-init may still be installing packages, and rewrites /etc/hosts at each boot. Its result has
@@ -35,11 +46,13 @@ if [ ! -e $result ]; then
     exit 1
   fi
 fi
+while is_shutdown_due; do sleep 1; done
 if [ -e $result ] && [ ! -s $failure ] && ! is_of_this_boot /run/cierzo/network; then
   errors=$(sed -n '/"errors": \[$/,/^ *\]/s/^ *"\(.*\)",\{0,1\}$/\1/p' $result)
   [ -n "$errors" ] || [ ! -e $unchecked ] || errors=$(awk '
     /targeting instance id: .* new=True$/ { found = "" }
-    /WARNING.: (Failed loading yaml|Running module .* failed$|Ignoring jinja|Unhandled non-multi)/ {
+    /WARNING.: (Failed (loading yaml|calling handler)|Running module .* failed$|Ignoring jinja)/ ||
+    /WARNING.: Unhandled (non-multipart|unknown content-type)/ {
       sub(/^[^]]*]: /, ""); sub(/ .<module .*>. /, " ")
       if (!index(found, $0)) found = found $0 "\n"
     }
@@ -49,15 +62,7 @@ fi
 [ ! -e $result ] || rm -f $unchecked
 )sh";
 
-// `power_state` acts after cloud-init has written its result. The wait for it is limited, because
-// the shutdown may fail.
-constexpr std::string_view probe_cloud_init_part = R"sh(is_shutdown_due() {
-  [ -e $unchecked ] && [ -n "$(find /run/cloud-init/result.json -mmin -2)" ] && awk '
-    / running .init-local. |check_condition .*(not met|do not apply)/ { due = 0 }
-    /ends, will execute: .* now( |$)/ { due = 1 }
-    END { exit !due }' /var/log/cloud-init.log 2>/dev/null
-}
-if [ -e /run/cloud-init/status.json ]; then
+constexpr std::string_view probe_cloud_init_part = R"sh(if [ -e /run/cloud-init/status.json ]; then
   [ -e /run/cloud-init/result.json ] && ! is_shutdown_due || echo "cloud-init running"
 fi
 [ ! -f $failure ] || while read -r line; do printf '%s\n' "cloud-init error $line"; done <$failure
@@ -85,13 +90,15 @@ std::string_view console_message(std::string_view line) {
 
 // The last stage of a disk's first boot creates the semaphore.
 std::string mark_first_boot_snippet() {
-  return fmt::format("[ -e /var/lib/cloud/instance/sem/config_scripts_user ] || touch {}\n",
-                     unchecked_file);
+  return fmt::format(
+      "is_first_boot() {{ [ ! -e /var/lib/cloud/instance/sem/config_scripts_user ]; }}\n"
+      "! is_first_boot || touch {}\n",
+      unchecked_file);
 }
 
-std::string await_cloud_init_snippet() { return name_files().append(await_cloud_init_part); }
+std::string await_cloud_init_snippet() { return make_prelude().append(await_cloud_init_part); }
 
-std::string probe_cloud_init_snippet() { return name_files().append(probe_cloud_init_part); }
+std::string probe_cloud_init_snippet() { return make_prelude().append(probe_cloud_init_part); }
 
 bool read_cloud_init_line(std::string_view line, CloudInitResult& result) {
   constexpr std::string_view error_prefix = "cloud-init error ";

@@ -19,6 +19,7 @@ struct CloudInitResult {
 };
 
 // Returns the shell code for a boothook, which makes the snippets below examine the first boot.
+// It defines the function `is_first_boot`.
 [[nodiscard]] std::string mark_first_boot_snippet();
 
 // Returns the shell code that waits for up to a minute until cloud-init has finished, and keeps its

@@ -75,29 +75,29 @@ fi
 
 // cloud-init applies network-config only for a new instance ID, which would also repeat the user's
 // commands and replace the host keys. This script makes it apply a changed one in an extra boot,
-// unless somebody has edited the files that cloud-init wrote. The record's time says when that was.
+// unless somebody has edited or removed the files that cloud-init wrote. The record has the digest
+// of what they contain, if that is known, and is no older than they are.
 constexpr const char* network_script = R"sh(record=/var/lib/cloud/instance/cierzo-network
 request=/etc/cloud/cloud.cfg.d/99-cierzo-network.cfg
-is_edited() {
-  find /etc/netplan /etc/network/interfaces.d /etc/NetworkManager/system-connections \
-    /etc/sysconfig/network* /etc/systemd/network -type f -newer $record \
-    \( -name '*cloud-init*' -o -name 'ifcfg-*' \) 2>/dev/null | grep -q .
+has_files() {
+  find /etc/netplan /etc/network /etc/NetworkManager/system-connections /etc/sysconfig/network* \
+    /etc/systemd/network -type f "$@" \
+    \( -name '*cloud-init*' -o -name 'ifcfg-*' -o -name interfaces \) 2>/dev/null | grep -q .
 }
-if [ -e $request ]; then
-  rm $request
+[ -e $record ] || touch -r /var/lib/cloud/instance/sem/consume_data $record
+if [ -e $request ] || { [ ! -s $record ] && is_first_boot; }; then
+  rm -f $request
   echo "$network" >$record
-elif [ ! -s $record ]; then
-  echo "$network" >$record && touch -r /var/lib/cloud/instance/sem/consume_data $record
-elif [ "$(cat $record)" != "$network" ] && ! is_edited; then
+elif [ "$(cat $record)" != "$network" ] && has_files && ! has_files -newer $record; then
   echo 'updates: {network: {when: [boot]}}' >$request && sync && reboot
 fi
 )sh";
 
 // cloud-init runs a boothook early in every boot, before the guest agent and sshd start.
-std::string vendor_data(const Instance& instance, const std::string& network,
+std::string vendor_data(const Instance& instance, const std::string& network_digest,
                         const std::string& ssh_key) {
   std::string hook = "#cloud-boothook\n#!/bin/sh\n# Cierzo manages this VM.\n" +
-                     mark_first_boot_snippet() + "network=" + shell_quote(sha256(network)) + "\n" +
+                     mark_first_boot_snippet() + "network=" + network_digest + "\n" +
                      network_script;
   if (instance.access == GuestAccess::none) return hook;
   if (instance.access == GuestAccess::ssh)
@@ -158,6 +158,12 @@ std::string network_config(const std::vector<GuestInterface>& interfaces) {
   return text.empty() ? "version: 2\nethernets: {}\n" : "version: 2\nethernets:\n" + text;
 }
 
+// Leaves the MTU out, which comes from the host's bridge: a failover must not cost an extra boot.
+std::string digest_network(std::vector<GuestInterface> interfaces) {
+  for (GuestInterface& interface : interfaces) interface.mtu = default_mtu;
+  return sha256(network_config(interfaces));
+}
+
 }  // namespace
 
 std::string authorize_key_script(const std::string& user, const std::string& key) {
@@ -169,11 +175,10 @@ std::map<std::string, std::string> seed_files(const Instance& instance,
                                               const std::string& disk_id,
                                               const std::string& ssh_key) {
   const std::string& user_data = instance.cloud_init.user_data.reveal();
-  const std::string network = network_config(interfaces);
   return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
-          {"network-config", network},
+          {"network-config", network_config(interfaces)},
           {"user-data", user_data.empty() ? no_user_data : user_data},
-          {"vendor-data", vendor_data(instance, network, ssh_key)}};
+          {"vendor-data", vendor_data(instance, digest_network(interfaces), ssh_key)}};
 }
 
 }  // namespace cierzo

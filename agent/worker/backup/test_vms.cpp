@@ -131,9 +131,9 @@ class Verifier {
         {},
         "configure",
         test_vm_setup_limit};
-    // The script waits only a minute for cloud-init.
+    // The script waits only a minute for cloud-init, which may also reboot the guest.
     for (int tries = 0; instance.network == NetworkBy::cloud_init && tries < 4; ++tries) {
-      if (record_error(sandbox_.run(name, setup)).empty()) return;
+      if (record_error(sandbox_.run(name, setup)).empty() || !await_boot(instance)) return;
     }
     require(name, "the setup of the network and the volumes", setup);
   }

@@ -108,6 +108,7 @@ class Sandbox : public testing::TestWithParam<const char*> {
                              "etc/cloud/cloud.cfg.d"})
       fs::create_directories(directory_ / name);
     if (!fs::exists(directory_ / "run/bin/cloud-init")) {
+      write("etc/netplan/50-cloud-init.yaml", "from cloud-init");
       write("lib/cloud/instance/sem/consume_data", "");
       fs::create_symlink("/bin/true", directory_ / "run/bin/cloud-init");
       // Debian's awk is a link through /etc, which the sandbox replaces.
@@ -669,6 +670,8 @@ TEST_P(Sandbox, cloud_init_has_not_finished_while_its_reboot_is_due) {
   };
   const std::string due = "[DEBUG]: After pid 7 ends, will execute: shutdown -r now\n";
   EXPECT_TRUE(runs_with(due));
+  EXPECT_TRUE(runs_with("[DEBUG]: After pid 7 ends, will execute: shutdown -r +0 Goodbye\n"));
+  EXPECT_TRUE(runs_with("[DEBUG]: After pid 7 ends, will execute: reboot -d 0\n"));
   EXPECT_FALSE(runs_with("[DEBUG]: After pid 7 ends, will execute: shutdown -r +30\n"));
   EXPECT_FALSE(runs_with(due + "check_condition command (false): exited 1. condition not met.\n"));
   EXPECT_FALSE(runs_with(due + "[DEBUG]: Cloud-init v. 25.1.4 running 'init-local' at Sun\n"));
@@ -693,6 +696,18 @@ TEST_P(Sandbox, a_changed_network_takes_one_extra_boot_unless_the_guest_has_its_
   fs::last_write_time(directory_ / "etc/netplan/50-cloud-init.yaml",
                       fs::file_time_type::clock::now() + std::chrono::minutes(5));
   EXPECT_EQ(boot_with("10.77.1.14"), "");
+  fs::rename(directory_ / "etc/netplan/50-cloud-init.yaml", directory_ / "etc/netplan/own.yaml");
+  EXPECT_EQ(boot_with("10.77.1.14"), "");
+}
+
+TEST_P(Sandbox, a_used_disk_without_a_record_of_its_network_gets_the_declared_one) {
+  run_boothook("10.77.1.11");
+  fs::remove(directory_ / "lib/cloud/instance/cierzo-network");
+  write("lib/cloud/instance/sem/config_scripts_user", "");
+  for (const char* printed : {"reboot\n", "", ""}) {
+    run_boothook("10.77.1.12");
+    EXPECT_EQ(printed_, printed);
+  }
 }
 
 TEST_P(Sandbox, network_image_changes_nothing) {
