@@ -37,9 +37,13 @@ constexpr std::string_view cloud_config_keys =
     "system_info timezone ubuntu_advantage ubuntu_pro updates user users vendor_data version "
     "wireguard write_files yum_repo_dir yum_repos zypper";
 
-// cloud-init ignores case and leading white space when it determines the format.
+// cloud-init ignores the case of a prefix. Only a cloud-config works after leading white space.
 std::string normalize_header(std::string_view text) {
-  return manifests::to_lowercase(std::string(trimmed(text, " \t\r\n").substr(0, 32)));
+  const auto begin = [](std::string_view whole) {
+    return manifests::to_lowercase(std::string(whole.substr(0, 32)));
+  };
+  const std::string header = begin(trimmed(text, " \t\r\n"));
+  return header.starts_with("#cloud-config") ? header : begin(text);
 }
 
 void warn_of_misspelled_keys(const YamlNode& root, const FieldReport& report) {

@@ -65,6 +65,20 @@ TEST(Seed, UserDataThatIsRefusedGetsTheTrueCause) {
                   "'key: value' lines"});
 }
 
+TEST(Seed, OtherFormatsThanCloudConfigMustBeginAtTheFirstByte) {
+  for (const std::string form :
+       {"#!/bin/sh", "## template: jinja", "MIME-Version: 1.0", "#cloud-boothook"})
+    EXPECT_EQ(messages_for_user_data("\n" + form + "\n").size(), 1U) << form;
+}
+
+TEST(Seed, AnotherMtuMakesNoGuestBootTwice) {
+  GuestInterface interface { {}, Addressing::dhcp };
+  const auto before = seed_files(Instance{}, {interface}, "disk");
+  interface.mtu = 9000;
+  EXPECT_EQ(seed_files(Instance{}, {interface}, "disk").at("vendor-data"),
+            before.at("vendor-data"));
+}
+
 TEST(Seed, AMisspelledKeyOfACloudConfigIsAWarning) {
   EXPECT_EQ(messages_for_cloud_config("\npackage: [a]\nuser: a\nrunCmd: [a]\nmy_anchors: 1\n"),
             (Lines{"/data:2:1: warning: web.a.user_data: cloud-init ignores 'package'; did you "
@@ -99,8 +113,8 @@ TEST(Seed, ThePlanNamesTheVmsThatKeepTheirKeysAndUserData) {
             Lines{"VMs that keep their old SSH keys, removed ones too, until you edit "
                   "authorized_keys in the guest: a-vm-1"});
   EXPECT_EQ(difference(&before, with("old", "new", "a")).effects,
-            Lines{"VMs that apply the new user_data only on a new disk, or after `cloud-init "
-                  "clean` and a restart: a-vm-1"});
+            Lines{"VMs that run only `bootcmd` and the added sections of the new user_data, at "
+                  "their next start (the rest needs a new disk or `cloud-init clean`): a-vm-1"});
   EXPECT_EQ(difference(&before, with("new", "new", "b")).effects,
             difference(&before, with("old", "old", "b")).effects);
 }
