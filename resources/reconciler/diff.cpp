@@ -366,7 +366,7 @@ void add_login_effects(const DesiredResource& before, const DesiredResource& aft
   }
 }
 
-// cloud-init reads user data and keys once for each disk, so a removed key would silently stay.
+// cloud-init runs most of its modules once for each disk, so a removed key would silently stay.
 void add_cloud_init_effects(const DesiredResource& before, const DesiredResource& after,
                             Difference& to) {
   if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) return;
@@ -374,15 +374,16 @@ void add_cloud_init_effects(const DesiredResource& before, const DesiredResource
   std::vector<std::string> with_user_data, with_keys;
   for (const Instance& now : after.instances) {
     const Instance* was = value_or(old, now.name);
-    if (!was || was->image != now.image || now.network != NetworkBy::cloud_init) continue;
+    if (!was || was->image != now.image) continue;
+    if (was->network != NetworkBy::cloud_init || now.network != was->network) continue;
     if (was->cloud_init.user_data != now.cloud_init.user_data)
       with_user_data.push_back(now.name.value);
     if (was->cloud_init.ssh_keys != now.cloud_init.ssh_keys) with_keys.push_back(now.name.value);
   }
   if (!with_user_data.empty()) {
     to.effects.push_back(
-        "VMs that apply the new user_data only on a new disk, or after `cloud-init clean` and a "
-        "restart: " +
+        "VMs that run only `bootcmd` and the added sections of the new user_data, at their next "
+        "start (the rest needs a new disk or `cloud-init clean`): " +
         listed(with_user_data));
   }
   if (!with_keys.empty()) {
