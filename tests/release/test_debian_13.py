@@ -8,13 +8,13 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 
 import pytest
 
 from harness import enclosure, samples
 from harness.cluster import BUILD
+from harness.copies import copy_images
 from harness.joined import JoinedCluster
 from harness.network import run
 from harness.replication import Instance
@@ -50,7 +50,7 @@ class PackagedCluster(JoinedCluster):
         for number in (1, 2, 3):
             host = clean_host(number, enclosure.scratch(), self.switch, "images")
             self.hosts.append(host)
-            shutil.copytree(images, host.directory / "images", dirs_exist_ok=True)
+            copy_images(images, host.directory / "images")
             root = host.system.root
             (host.directory / "cierzo/agentd.yaml").symlink_to(root / "etc/cierzo/agentd.yaml")
             run("mount", "--mkdir", "--bind", "-r", f"{BUILD}/trixie/root/srv/trixie", f"{root}/srv/trixie")

@@ -11,6 +11,7 @@ import pytest
 from harness import backups, samples
 from harness.backups import Store, backup
 from harness.cluster import IMAGES
+from harness.copies import copy_images
 
 HOSTS = 2
 ADDRESS = "10.77.7.1"
@@ -34,8 +35,8 @@ def running_store(cluster):
     for host in cluster.hosts:
         host.clock = ["env", f"LD_PRELOAD={cluster.programs / 'libwall_clock.so'}",
                       f"WALL_CLOCK={cluster.directory / 'clock'}"]
-    cluster.images = shutil.copytree(cluster.images, cluster.directory / "images",
-                                     ignore=shutil.ignore_patterns("*.qcow2*"))
+    cluster.images = copy_images(cluster.images, cluster.directory / "images",
+                                 ignore=shutil.ignore_patterns("*.qcow2*"))
     for name in ("mini", "next"):
         for suffix in (".qcow2", ".qcow2.yaml"):
             shutil.copy(IMAGES / f"mini{suffix}", cluster.images / f"{name}{suffix}")

@@ -15,6 +15,7 @@ import subprocess
 import pytest
 
 from harness import backups, image, samples, writers
+from harness.copies import copy_images
 from harness.replication import Instance
 from harness.restores import agentctl
 
@@ -61,7 +62,7 @@ def cluster_fixture():
     """Three hosts with their own images, and the resource."""
     with samples.OwnImagesCluster(hosts=3, images=writers.recorder_images()) as created:
         for host in created.hosts:
-            shutil.copytree(created.images, samples.images_of(host), dirs_exist_ok=True)
+            copy_images(created.images, samples.images_of(host))
         directory = samples.images_of(created.hosts[2])
         for name, number in (("good", "1"), ("bad", "2"), ("replaced", "1")):
             image.add_to_mini(directory, directory / f"{name}.qcow2", {"/etc/format": number})

@@ -10,6 +10,7 @@ import urllib.request
 
 from . import enclosure, samples
 from .cluster import IMAGES
+from .copies import copy_images
 
 DIRECTORY = IMAGES / "disks"
 UEFI, APPLIANCE, INSTALLER = "uefi.qcow2", "appliance.qcow2", "installer.iso"
@@ -59,7 +60,7 @@ def directory_with(image):
     """Returns an image directory without large other images, which every agent would hash."""
     images = enclosure.scratch() / f"{image.stem}-images"
     if not images.exists():
-        shutil.copytree(IMAGES / "boot", images / "boot")
+        copy_images(IMAGES / "boot", images / "boot")
         for file in (*IMAGES.glob("mini.qcow2*"), *image.parent.glob(f"{image.name}*")):
             shutil.copy(file, images)
     return images

@@ -3,6 +3,7 @@
 import shutil
 
 from .cluster import TIMING, Cluster
+from .copies import copy_images
 from .waiting import SLOWDOWN
 
 OWN = {"/etc/cierzo": "cierzo", "/var/lib/cierzo": "cierzo/state"}
@@ -17,7 +18,7 @@ class JoinedCluster(Cluster):
     def add_mini_image(self, name="mini"):
         """Gives the first host the tests' small guest as NAME.qcow2, and returns the cluster."""
         images = self.hosts[0].directory / "cierzo/state/images"
-        shutil.copytree(self.images / "boot", images / "boot", dirs_exist_ok=True)
+        copy_images(self.images / "boot", images / "boot")
         for ending in (".qcow2", ".qcow2.yaml"):
             shutil.copy(self.images / f"mini{ending}", images / f"{name}{ending}")
         return self

@@ -3,11 +3,10 @@
 The tests run in order. A stateful VM with a local disk runs on the first host.
 """
 
-import shutil
-
 import pytest
 
 from harness import samples, snapshots
+from harness.copies import copy_images
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
@@ -20,7 +19,7 @@ MANIFEST = recorder_manifest("db", ADDRESS, stateful=True, disk_mode="local", po
 def cluster_fixture():
     """The cluster, with the `writer` of its VM and the `pid` of that VM."""
     with JoinedCluster() as cluster:
-        shutil.copytree(recorder_images(), cluster.host(1).directory / "cierzo/state/images")
+        copy_images(recorder_images(), cluster.host(1).directory / "cierzo/state/images")
         samples.apply(cluster.form(), cluster.leader(), MANIFEST)
         cluster.pid = Instance(cluster, "db-vm-1").pid()
         with RecordWriter(cluster, ADDRESS) as cluster.writer:

@@ -6,7 +6,6 @@ later one. That host is the `patient`, and has the only disk of a VM for most of
 
 import contextlib
 import re
-import shutil
 import time
 import types
 
@@ -14,6 +13,7 @@ import pytest
 
 from harness import samples
 from harness.cluster import CommandFailed
+from harness.copies import copy_images
 from harness.guides import read_commands
 from harness.joined import JoinedCluster
 from harness.replication import Instance
@@ -39,7 +39,7 @@ def cluster_fixture(request, shared):
         cluster = shared.cluster = shared.stack.enter_context(JoinedCluster())
         images = recorder_images()
         for host in cluster.hosts:
-            shutil.copytree(images, host.directory / "cierzo/state/images")
+            copy_images(images, host.directory / "cierzo/state/images")
         cluster.patient = cluster.host(shared.patient)
         cluster.peer, cluster.third = (host for host in cluster.hosts if host is not cluster.patient)
         cluster.form()

@@ -6,7 +6,6 @@ During each attack, a client writes to the VM of `bystander`, which then crashes
 import contextlib
 import json
 import os
-import shutil
 import signal
 import threading
 import time
@@ -15,6 +14,7 @@ import pytest
 
 from harness import backups, samples
 from harness.cluster import CommandFailed
+from harness.copies import copy_images
 from harness.joined import JoinedCluster
 from harness.security import ask, fencings, in_guest
 from harness.vms import qemu_pids
@@ -40,7 +40,7 @@ def with_template(machine="q35", devices="", comment=""):
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture():
     with JoinedCluster(images=recorder_images()) as cluster:
-        shutil.copytree(cluster.images, cluster.hosts[0].directory / "cierzo/state/images", dirs_exist_ok=True)
+        copy_images(cluster.images, cluster.hosts[0].directory / "cierzo/state/images")
         cluster.form()
         backups.add_repository(cluster, "nas", cluster.directory / "nas")
         samples.apply(cluster, cluster.leader(), manifest("mine", "10.77.9.3"))

@@ -2,12 +2,12 @@
 
 import contextlib
 import json
-import shutil
 import time
 
 import pytest
 
 from harness import backups, enclosure, samples
+from harness.copies import copy_images
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 from harness.selftests import (SECONDS, begin, recorder_firewall, remains, report_of, selftest, steps,
@@ -23,7 +23,7 @@ def cluster_fixture():
             webhook(cluster) as (url, titles):
         cluster.form("--range", "10.77.1.100-199")
         first, hooks = cluster.host(1), enclosure.scratch() / "hooks"
-        shutil.copytree(recorder_images(), first.directory / "cierzo/state/images", dirs_exist_ok=True)
+        copy_images(recorder_images(), first.directory / "cierzo/state/images")
         samples.apply(cluster, first, recorder_manifest("db", "10.77.1.100", disk_mode="replicated",
                                                         pool=["node1", "node2", "node3"]))
         backups.add_repository(cluster, "nas", cluster.directory / "nas")

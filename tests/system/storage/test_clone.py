@@ -10,6 +10,7 @@ import pytest
 
 from harness import backups, samples
 from harness.backups import Store
+from harness.copies import copy_images
 from harness.network import run
 from harness.restores import agentctl
 from harness.snapshots import snapshot
@@ -21,9 +22,9 @@ def cluster_fixture():
     with samples.OwnImagesCluster(hosts=3, witnesses=[3], disk_space="1G") as created:
         for host in created.hosts[:2]:
             directory = samples.images_of(host)
-            shutil.copytree(created.images / "boot", directory / "boot")
+            copy_images(created.images / "boot", directory / "boot")
             for name in ("mini.qcow2", "mini.qcow2.yaml"):
-                shutil.copy2(created.images / name, directory)
+                shutil.copy(created.images / name, directory)
             for name in ("unused.img", "base.img"):
                 (directory / name).write_bytes(bytes(1 << 20))
         created.start_agents()

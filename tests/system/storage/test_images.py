@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from harness import cluster as harness_cluster, samples
+from harness.copies import copy_images
 
 HOSTS = 2
 IMAGE = "rare.qcow2"
@@ -27,9 +28,9 @@ def cluster_with_separate_images():
     """Two hosts. Only node1 has the image and the files that its sidecar names."""
     with SeparateImagesCluster(hosts=HOSTS, types=[samples.TYPES]) as created:
         directory = created.host(1).directory / "images"
-        shutil.copytree(created.images / "boot", directory / "boot")
-        shutil.copy2(created.images / "mini.qcow2", directory / IMAGE)
-        shutil.copy2(created.images / "mini.qcow2.yaml", directory / f"{IMAGE}.yaml")
+        copy_images(created.images / "boot", directory / "boot")
+        shutil.copy(created.images / "mini.qcow2", directory / IMAGE)
+        shutil.copy(created.images / "mini.qcow2.yaml", directory / f"{IMAGE}.yaml")
         created.start_agents()
         created.leader()
         yield created

@@ -1,10 +1,9 @@
 """A second host mounts the directory of a storage class. A bind mount takes the place of a NAS."""
 
-import shutil
-
 import pytest
 
 from harness import samples
+from harness.copies import copy_images
 from harness.joined import JoinedCluster
 from harness.replication import Instance
 from harness.writers import RecordWriter, recorder_images, recorder_manifest
@@ -19,7 +18,7 @@ def test_the_vm_keeps_its_disk_and_the_repair_from_the_manual_works(storage_clas
     settings = "" if storage_class == "default" else "storage: {classes: {nas: /run/nas}}"
     with JoinedCluster(2, settings=settings) as cluster:
         first, second = cluster.hosts
-        shutil.copytree(recorder_images(), first.directory / "cierzo/state/images")
+        copy_images(recorder_images(), first.directory / "cierzo/state/images")
         for host in cluster.hosts:
             (host.directory / "share").mkdir()
             host.run("mount", "--mkdir", "--bind", host.directory / "share", mount_point)
