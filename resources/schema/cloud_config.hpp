@@ -1,4 +1,4 @@
-// Finds the mistakes in user data that cloud-init would pass over with a mere warning. Pure.
+// Finds the errors in user data about which cloud-init would only log a warning. Pure.
 #pragma once
 
 #include <string>
