@@ -102,7 +102,7 @@ void add_copy_forecast(const ClusterState& cluster, const Plan& plan, HostId hos
 
 // The disk of a stopped resource stays, and so do its snapshots.
 void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainView& view) {
-  if (!cluster.snapshots || cluster.snapshots->names.empty()) return;
+  if (!cluster.jobs.snapshots || cluster.jobs.snapshots->names.empty()) return;
   const StateIndex index(cluster);
   const DiskRecords records(cluster, index);
   for (const DesiredResource& desired : cluster.desired) {
@@ -111,7 +111,7 @@ void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainV
       const bool keeps_copy = view.for_reboot() &&
                               records.of(instance).replication.state != ReplicationState::none &&
                               std::ranges::count(view.full_copy(), instance.name.value) == 0;
-      if (keeps_copy || cluster.stopped.contains(instance.name)) continue;
+      if (keeps_copy || cluster.stopped_by(instance.name)) continue;
       const SnapshotsOnHost found = find_snapshots_on(
           cluster, find_snapshot_copies(cluster, index, instance, records.of(instance)), host);
       const std::string& name = instance.name.value;

@@ -14,7 +14,6 @@
 #include "agent/leader/planning/background_planning.hpp"
 #include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
-#include "monitor/health/disk_health.hpp"
 #include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
@@ -31,8 +30,6 @@ constexpr Duration coalesce_per_instance = 20us;
 // A plan is followed by a rest of twice its length, in which the main loop serves heartbeats and
 // reports. VMs that wait for a host cost much more than the above allows for.
 constexpr Duration rest_after_plan_max = 250ms;
-// How long placement waits for all hosts to report whether they have an image.
-constexpr Duration image_report_timeout = 3s;
 // A host answers a request for its report at once, and the request is repeated twice a second.
 constexpr Duration report_overdue_after = 15s;
 // A leader that has carried out no plan for this long enters safe mode, and so gives up its term.
@@ -262,10 +259,6 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
 void Leader::update_images_wanted() {
   const std::set<std::string>& images = storage_->image_paths();
   images_wanted_.assign(images.begin(), images.end());
-  for (const std::string& image : images) {
-    images_awaited_.emplace(image, now() + image_report_timeout);
-  }
-  std::erase_if(images_awaited_, [&](const auto& entry) { return !images.contains(entry.first); });
 }
 
 // request_report_if_outdated() passes it on.
@@ -483,16 +476,14 @@ void Leader::fill_cluster_state(ClusterState& cluster) const {
   cluster.breakers = desired_.breakers();
   cluster.stopped = desired_.stopped_instances();
   cluster.recovered = desired_.recovered();
-  cluster.images_awaited = images_awaited_;
-  cluster.mass_failure_share = policy_.mass_failure_share;
+  cluster.policy = {.mass_failure_share = policy_.mass_failure_share,
+                    .starts_max = policy_.starts_max,
+                    .host_starts_max = config_.has_guests ? policy_.host_starts_max : 0,
+                    .failover_hosts = policy_.failover_hosts};
   cluster.mutations = config_.mutations;
-  cluster.starts_max = policy_.starts_max;
-  cluster.host_starts_max = config_.has_guests ? policy_.host_starts_max : 0;
-  cluster.failover_hosts = policy_.failover_hosts;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
   cluster.observed = inventory_.observed(hosts);
-  cluster.host_faults = find_disk_faults(cluster.hosts);
   dispatcher_.fill_cluster_state(cluster);
   cluster.deletions = desired_.deletions();
   cluster.lacks_records = !controller_without_records().empty();

@@ -302,8 +302,6 @@ class Leader {
   std::map<HostId, Time> unreported_since_, unconfirmed_since_;
   // The absolute paths of the images that the hosts are asked about, sorted.
   std::vector<std::string> images_wanted_;
-  // For each of those images, until when placement waits for the hosts' answers.
-  std::map<std::string, Time> images_awaited_;
   // The UUIDs of the libvirt domains that resources were imported from, and that the hosts must
   // keep from starting. They are sorted.
   std::vector<std::string> originals_wanted_;

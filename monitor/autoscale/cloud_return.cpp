@@ -66,7 +66,7 @@ std::string why_unsettled(const ClusterState& cluster) {
     if (host && host->drain != HostDrain::no && vm.presence == Presence::present)
       return host->name + " is being drained";
   }
-  return assess_mass_failure(cluster.hosts, cluster.mass_failure_share).reason;
+  return assess_mass_failure(cluster.hosts, cluster.policy.mass_failure_share).reason;
 }
 
 // Changes the state as if the instance had been terminated in order to start on a host.

@@ -144,7 +144,7 @@ Resized resize_role(const ClusterState& cluster, const ResourceName& resource, c
     return scaled_to(std::max(recommended, count_busy(*desired, role, loads)));
   }
   // The failovers that are suspended will need the capacity.
-  best.limit = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).reason;
+  best.limit = assess_mass_failure(cluster.hosts, cluster.policy.mass_failure_share).reason;
   if (!best.limit.empty()) return best;
   const CapacityShortage before = capacity_shortage(cluster);
   // A binary search, which begins with the usual case that everything fits.
@@ -183,7 +183,7 @@ std::vector<InstanceName> find_unlaunched_cloud_instances(const ClusterState& cl
 std::optional<Resource> return_to_hosts(ClusterState cluster, const ResourceName& resource,
                                         const RoleName& role) {
   if (cluster.maintenance ||
-      assess_mass_failure(cluster.hosts, cluster.mass_failure_share).is_active) {
+      assess_mass_failure(cluster.hosts, cluster.policy.mass_failure_share).is_active) {
     return std::nullopt;
   }
   // The planner replaces an ending launch as soon as it is gone, so this looks ahead to that time.

@@ -29,8 +29,9 @@ void FailoverDetector::update_last_hosts(const ClusterState& cluster) {
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->temporary) continue;
     const Rollback* rollback =
-        cluster.snapshots ? find_value(cluster.snapshots->rollbacks, desired.resource->name)
-                          : nullptr;
+        cluster.jobs.snapshots
+            ? find_value(cluster.jobs.snapshots->rollbacks, desired.resource->name)
+            : nullptr;
     for (const Instance& instance : desired.instances) {
       if (cluster.desired_state_of(desired, instance.name) != Ensure::running) continue;
       if (rollback && rollback->covers(instance.name)) continue;
@@ -106,7 +107,7 @@ Failovers FailoverDetector::take(const ClusterState& cluster, const Plan& plan) 
     }
     if (host == nullptr || to == home) continue;
     const bool is_planned = host->drain != HostDrain::no || host->vacated ||
-                            cluster.requests.contains(name) || shut_down_.contains(name) ||
+                            cluster.jobs.requests.contains(name) || shut_down_.contains(name) ||
                             (cluster.move && cluster.move->instance == name);
     if (is_planned || (!promoted.contains(name) && !cluster.cut_from_ceph.contains(home))) continue;
     found[name.value] = host->name;

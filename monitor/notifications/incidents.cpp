@@ -103,7 +103,7 @@ std::vector<Incident> find_incidents(const ClusterState& cluster, const Plan& pl
     if (const FormerCopy* copy = find_slow_copy(record.replication))
       found.push_back(slow_replica_incident(cluster, name, *copy));
   }
-  for (const auto& [name, scrub] : cluster.scrubs) {
+  for (const auto& [name, scrub] : cluster.jobs.scrubs) {
     if (scrub.repaired_blocks == 0 || now - scrub.finished_at >= series_ends_seconds) continue;
     found.push_back({"repair/" + name.value,
                      "a scrub has repaired " + counted(scrub.repaired_blocks, "block") +

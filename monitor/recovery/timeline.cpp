@@ -110,8 +110,8 @@ class RecoveryPredictor::Schedule {
       if (limit > 0 && std::ssize(ends) >= limit)
         at = std::max(at, ends.extract(ends.begin()).value());
     };
-    await(host_slots_[host.id], cluster_.host_starts_max);
-    await(cluster_slots_, cluster_.starts_max);
+    await(host_slots_[host.id], cluster_.policy.host_starts_max);
+    await(cluster_slots_, cluster_.policy.starts_max);
     host_slots_[host.id].insert(at + std::min(boot, busy_boot_time));
     cluster_slots_.insert(at + std::min(boot, usual_boot_time));
     return at;
@@ -140,14 +140,14 @@ class RecoveryPredictor::Schedule {
       if (!length->has_value()) path.keep_worst(describe_unmeasured(path.steps.back()));
     };
     const std::optional<Duration>* boot = find_value(outage.parts, RecoveryPart::boot);
-    wait(RecoveryPart::lease, cluster_.time_to_loss);
+    wait(RecoveryPart::lease, cluster_.recovery.time_to_loss);
     // A VM that is known to be dead cannot resume, so nothing waits for its host.
     // (rule 33: failover delay)
     if (outage.parts.contains(RecoveryPart::fencing)) {
       pass(RecoveryPart::fencing);
     } else if (storage_traits(instance.disk).needs_fencing ||
                fails_over_with_external_disks(instance)) {
-      wait(RecoveryPart::fencing, cluster_.time_to_disk_release);
+      wait(RecoveryPart::fencing, cluster_.recovery.time_to_disk_release);
     } else if (!outage.parts.contains(RecoveryPart::takeover)) {
       wait(RecoveryPart::delay, instance.failover_delay.value_or(cluster_.failover_delay));
     }
@@ -194,7 +194,7 @@ RecoveryPredictor::RecoveryPredictor(const ClusterState& cluster)
 }
 
 std::optional<Duration> RecoveryPredictor::recall(const Entry& entry, RecoveryPart part) const {
-  const RecoveryHistory* history = cluster_.recovery_history.get();
+  const RecoveryHistory* history = cluster_.recovery.history.get();
   if (!history) return std::nullopt;
   const Resource& resource = *entry.desired->resource;
   const Instance& own = *entry.instance;
@@ -237,7 +237,7 @@ std::map<ResourceName, RecoveryTimeline> RecoveryPredictor::predict(
 
 RecoveryTimeline RecoveryPredictor::measure(const std::set<InstanceName>& instances,
                                             Time gone_at) const {
-  const RecoveryHistory* history = cluster_.recovery_history.get();
+  const RecoveryHistory* history = cluster_.recovery.history.get();
   Schedule schedule(*this);
   for (const InstanceName& name : instances) {
     const Entry* entry = find_value(entries_, name);

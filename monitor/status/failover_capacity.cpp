@@ -453,7 +453,7 @@ Reason CapacityCheck::describe_shortage(const std::string& loss,
 }  // namespace
 
 int host_losses_to_survive(const ClusterState& cluster) {
-  return cluster.failover_hosts.value_or(cluster.hosts.size() >= hosts_min ? 1 : 0);
+  return cluster.policy.failover_hosts.value_or(cluster.hosts.size() >= hosts_min ? 1 : 0);
 }
 
 CapacityShortage capacity_shortage(ClusterState cluster) {
@@ -476,7 +476,8 @@ CapacityShortage capacity_shortage(ClusterState cluster) {
 
 Reason missing_failover_capacity(ClusterState cluster) {
   const int number = host_losses_to_survive(cluster);
-  if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).is_active)
+  if (number <= 0 ||
+      assess_mass_failure(cluster.hosts, cluster.policy.mass_failure_share).is_active)
     return {};
   for (HostView& host : cluster.hosts) {
     // A briefly unreachable host keeps its capacity. A host without a report prevents the check.

@@ -53,7 +53,7 @@ void OverdueInstances::update(const ClusterState& cluster,
   for (const ResourceStatus& resource : status) {
     const bool has_cause = std::ranges::any_of(resource.instances, may_hold_up_others);
     const bool rolls_back =
-        cluster.snapshots && cluster.snapshots->rollbacks.contains(resource.name);
+        cluster.jobs.snapshots && cluster.jobs.snapshots->rollbacks.contains(resource.name);
     for (const InstanceStatus& vm : resource.instances) {
       if (is_as_declared(vm.state, resource.ensure)) continue;
       Absence& absence = absences_[vm.name] = value_or(before, vm.name);

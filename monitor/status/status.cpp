@@ -311,7 +311,7 @@ class Reporter {
     if (status.state == InstanceState::stopped && status.reason.empty()) {
       if (desired.resource->ensure == Ensure::running) {
         status.reason = {ReasonCode::stopped_by_user,
-                         "stopped by " + cluster_.stopped.at(instance.name)};
+                         "stopped by " + *cluster_.stopped_by(instance.name)};
       }
       if (was_forced_off)
         append(status.reason, {ReasonCode::forced_off, std::string(forced_off_text)});

@@ -166,40 +166,8 @@ struct CloudState {
   std::map<InstanceName, Observed> vms;
 };
 
-// Everything that plan() may know. The same state always gives the same plan.
-struct ClusterState {
-  // Ordered by name, without duplicates. No two resources have an instance of the same name. A
-  // deleted resource stays here, with `ensure: absent`, until its VMs and disks are gone.
-  std::vector<DesiredResource> desired;
-  // Declared resources that this version cannot read or that are quarantined, also by their former
-  // names. They are not in `desired`, and their VMs and disks are left alone.
-  std::set<ResourceName> unreadable;
-  // From the catalog. Each key is the instance and the role of its value.
-  std::map<CircuitBreakerKey, CircuitBreaker> breakers;
-  // From the catalog, so a quorum has each of them. The hosts' reports may be ahead of a record;
-  // DiskRecords (records.hpp) combines both.
-  std::map<InstanceName, DiskRecord> disk_records;
-  std::map<ActionKey, Failure> action_failures;  // Counted by this leader (backoff.hpp).
-  std::optional<Recovered> recovered;            // None if the cluster was never recovered.
-  // At most one entry for each instance and host. A missing entry proves that the host has neither
-  // a VM nor a disk only if that host is online and its `inventory_known` is set.
-  std::vector<Observed> observed;
-  std::vector<HostView> hosts;  // Every host of the cluster, ordered by ID, even a lost one.
-  // The unfinished commands. Each may still take effect, although `observed` does not show it yet.
-  std::vector<InFlight> in_flight;
-  // Recently requested image paths, and until when placement waits for all hosts to report on them.
-  // The first host to report would otherwise get more than its share of VMs.
-  std::map<std::string, Time> images_awaited;
-  // The sources of external disks, and until when placement waits for every host to report on them.
-  std::map<std::string, Time> storage_awaited;
-  std::map<Requirement, Time> requirements_awaited;  // The same for templates.
-  // The resources whose images, disks and requirements do not fit into the hosts' reports.
-  std::set<ResourceName> unasked;
-  // By how many bytes the catalog may grow for the outputs of a resource that has many, and for
-  // those of a resource that has few.
-  std::int64_t room_for_large_outputs = INT64_MAX, room_for_small_outputs = INT64_MAX;
-  // The hosts that Ceph does not answer while it answers another one, and since when.
-  std::map<HostId, Time> cut_from_ceph;
+// The cluster's settings that the planner obeys. The Leader writes them.
+struct PlanningPolicy {
   // Failover is suspended if a larger share of the hosts is away. From 0 to 1.
   // (rule 19: mass-failure protection)
   double mass_failure_share = 0.5;
@@ -207,46 +175,110 @@ struct ClusterState {
   int host_starts_max = 0;  // The same for each host.
   // The number of host losses that the failover capacity must cover (failover_capacity.hpp). None
   // selects the default for the cluster's size.
-  std::optional<int> failover_hosts;
-  std::optional<Move> move;          // Rebalancing moves one VM at a time.
-  std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
-  bool maintenance = false;          // The whole cluster is in maintenance.
+  std::optional<int> failover_hosts{};
+};
+
+// The questions that the hosts have been asked lately, each with the time until which placement
+// waits for all answers. The first host to report would otherwise get more than its share of VMs.
+// The StorageController writes them.
+struct AwaitedReports {
+  std::map<std::string, Time> images{};   // By absolute path.
+  std::map<std::string, Time> storage{};  // By the source of an external disk.
+  std::map<Requirement, Time> requirements{};
+  // The resources whose images, disks and requirements do not fit into the hosts' reports.
+  std::set<ResourceName> unasked{};
+};
+
+// What the jobs and their records ask of the planner. The JobCoordinator writes it.
+struct JobDemands {
+  std::map<InstanceName, InstanceRequest> requests{};
+  // The instances that stay stopped until a job has replaced their disks, with the job's name.
+  std::map<InstanceName, std::string> held{};
+  std::set<ResourceName> backing_up{};  // A backup, a clone or a rehearsal is reading their disks.
+  std::map<InstanceName, ScrubRecord> scrubs{};
+  // Null while it is not known, and then no snapshot is deleted.
+  std::shared_ptr<const SnapshotCatalog> snapshots{};
+};
+
+// The inputs of the prediction of recovery times. Its controller writes them.
+struct RecoveryTiming {
+  std::shared_ptr<const RecoveryHistory> history{};  // May be null.
+  Duration time_to_loss{};                           // From the failure of a host until it is lost.
+  // From the loss of a host until its shared disks are free. (rule 14: lost and stopped hosts)
+  Duration time_to_disk_release{};
+};
+
+// Everything that plan() may know. The same state always gives the same plan. Each member has one
+// writer, so the controllers may fill their members in any order. They also annotate `hosts`.
+struct ClusterState {
+  // ---- The Leader copies these from the catalog.
+
+  // Ordered by name, without duplicates. No two resources have an instance of the same name. A
+  // deleted resource stays here, with `ensure: absent`, until its VMs and disks are gone.
+  std::vector<DesiredResource> desired;
+  // Declared resources that this version cannot read or that are quarantined, also by their former
+  // names. They are not in `desired`, and their VMs and disks are left alone.
+  std::set<ResourceName> unreadable;
+  std::map<ResourceName, Quarantined> quarantined{};
+  // Each key is the instance and the role of its value.
+  std::map<CircuitBreakerKey, CircuitBreaker> breakers;
+  // A quorum has each of them. The hosts' reports may be ahead of a record; DiskRecords
+  // (records.hpp) combines both.
+  std::map<InstanceName, DiskRecord> disk_records;
+  std::map<InstanceName, ReleaseRecord> releases{};          // (rule 35: release from self-fencing)
+  std::vector<std::shared_ptr<const Deletion>> deletions{};  // None is null.
+  // The instances that stay stopped while their resource runs, with the user who stopped each.
+  std::map<InstanceName, std::string> stopped{};
+  std::optional<Recovered> recovered;  // None if the cluster was never recovered.
+  PlanningPolicy policy{};
+
+  // ---- The Leader knows these from the hosts and from itself.
+
+  // At most one entry for each instance and host. A missing entry proves that the host has neither
+  // a VM nor a disk only if that host is online and its `inventory_known` is set.
+  std::vector<Observed> observed;
+  std::vector<HostView> hosts;  // Every host of the cluster, ordered by ID, even a lost one.
+  Time now{};                   // The leader's monotonic clock. Every Time in this struct is on it.
+  // The controller for jobs or for clouds cannot read the catalog, so `jobs` or `cloud` may be
+  // empty although the catalog has such records. (docs/design/CONTAINMENT.md)
+  bool lacks_records = false;
+  Mutations mutations{};  // For tests only.
+
+  // ---- The CommandDispatcher writes these.
+
+  // The unfinished commands. Each may still take effect, although `observed` does not show it yet.
+  std::vector<InFlight> in_flight;
+  std::map<ActionKey, Failure> action_failures;  // Counted by this leader (backoff.hpp).
+
+  // ---- One controller writes each of these. (agent/leader/controllers)
+
+  JobDemands jobs{};
+  CloudState cloud{};
+  AwaitedReports awaited{};
+  RecoveryTiming recovery{};
+  // By how many bytes the catalog may grow for the outputs of a resource that has many, and for
+  // those of a resource that has few.
+  std::int64_t room_for_large_outputs = INT64_MAX, room_for_small_outputs = INT64_MAX;
+  // The hosts that Ceph does not answer while it answers another one, and since when.
+  std::map<HostId, Time> cut_from_ceph;
+  std::optional<Move> move;  // Rebalancing moves one VM at a time.
+  bool maintenance = false;  // The whole cluster is in maintenance.
   // Outages are planned, and are no fault of a host. (rule 34: long leases)
   bool network_maintenance = false;
-  Time now{};             // The leader's monotonic clock. Every Time in this struct is on it.
-  Mutations mutations{};  // For tests only.
-  CloudState cloud{};
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.
   // The cluster has no quorum without the hosts that are shutting down, so nothing moves or starts.
   bool losing_quorum = false;
-  std::map<InstanceName, ScrubRecord> scrubs{};  // From the catalog.
-  // Null while it is not known, and then no snapshot is deleted.
-  std::shared_ptr<const SnapshotCatalog> snapshots{};
-  // The instances that stay stopped while their resource runs, with the user who stopped each.
-  std::map<InstanceName, std::string> stopped{};
-  std::map<InstanceName, InstanceRequest> requests{};
-  std::set<InstanceName> overdue{};     // Only the status uses them. (monitor/status/overdue.hpp)
-  std::set<ResourceName> backing_up{};  // A backup or a clone is reading their disks.
-  std::map<ResourceName, Quarantined> quarantined{};
-  Duration failover_delay{};  // For the roles that set none. (rule 33: failover delay)
+  std::optional<FullOutage> outage;  // None unless hosts may still be booting after one.
+  Duration failover_delay{};         // For the roles that set none. (rule 33: failover delay)
   // The hosts that are missing since a loss of quorum, and whose VMs may only be paused.
   std::optional<FullOutage> quorum_grace{};
-  // From the catalog. (rule 35: release from self-fencing)
-  std::map<InstanceName, ReleaseRecord> releases{};
   // The host faults that are measured now. The planner ignores them until the catalog records the
   // host as degraded.
   HostFaults host_faults{};
-  // Only the prediction of recovery times reads these three. The history may be null.
-  std::shared_ptr<const RecoveryHistory> recovery_history{};
-  Duration time_to_loss{};  // From the failure of a host until it is lost.
-  // From the loss of a host until its shared disks are free. (rule 14: lost and stopped hosts)
-  Duration time_to_disk_release{};
-  std::vector<std::shared_ptr<const Deletion>> deletions{};  // From the catalog. None is null.
   // The disks whose ReplicationRecord::slow this leader has known for a day, with its generation.
   std::map<InstanceName, std::uint64_t> expired_slow_replicas{};
-  // The controller for jobs or for clouds cannot read the catalog, so `scrubs`, `snapshots` or
-  // `cloud` may be empty although the catalog has such records. (docs/design/CONTAINMENT.md)
-  bool lacks_records = false;
+  std::set<InstanceName> overdue{};  // Only the status uses them. (monitor/status/overdue.hpp)
+
   // Set only in a forecast, whose plans are never sent. (resources/scheduler/plan_scope.hpp)
   const PlanScope* scope = nullptr;
 
@@ -258,16 +290,21 @@ struct ClusterState {
     return all;
   }
 
+  // Returns the user or the job that keeps the instance stopped while its resource runs, or null.
+  [[nodiscard]] const std::string* stopped_by(const InstanceName& name) const {
+    const std::string* user = find_value(stopped, name);
+    return user ? user : find_value(jobs.held, name);
+  }
   // Returns the desired state of one instance of the resource.
   [[nodiscard]] Ensure desired_state_of(const DesiredResource& resource,
                                         const InstanceName& name) const {
     const Ensure ensure = resource.resource->ensure;
-    return ensure == Ensure::running && stopped.contains(name) ? Ensure::stopped : ensure;
+    return ensure == Ensure::running && stopped_by(name) ? Ensure::stopped : ensure;
   }
   // Returns the instance's request if it is of that kind, or nullptr.
   [[nodiscard]] const InstanceRequest* find_request(const InstanceName& name,
                                                     InstanceRequest::Kind kind) const {
-    const InstanceRequest* request = find_value(requests, name);
+    const InstanceRequest* request = find_value(jobs.requests, name);
     return request && request->kind == kind ? request : nullptr;
   }
   [[nodiscard]] const InstanceRequest* find_drill(const InstanceName& name) const {

@@ -31,12 +31,12 @@ BootSlots::BootSlots(const ClusterState& cluster, const StateIndex& index) : clu
         seen.readiness != Readiness::booting) {
       continue;
     }
-    if (cluster.starts_max > 0 && cluster.now < seen.since + usual_boot_time) {
+    if (cluster.policy.starts_max > 0 && cluster.now < seen.since + usual_boot_time) {
       ++in_cluster_;
       note_expiry(seen.since + usual_boot_time);
     }
     // A guest that reboots itself must not block a failover, nor a silent one that has resumed.
-    if (cluster.host_starts_max > 0 && seen.just_started &&
+    if (cluster.policy.host_starts_max > 0 && seen.just_started &&
         cluster.now < seen.since + busy_boot_time) {
       on_hosts_[seen.host][seen.resource].insert(seen.name);
       note_expiry(seen.since + busy_boot_time);
@@ -51,11 +51,11 @@ void BootSlots::count_boot(const Action& action) {
 }
 
 std::string BootSlots::queue_reason(const HostView& host, const ResourceName& resource) const {
-  if (cluster_.starts_max > 0 && in_cluster_ >= cluster_.starts_max) {
+  if (cluster_.policy.starts_max > 0 && in_cluster_ >= cluster_.policy.starts_max) {
     return describe_boots(in_cluster_) + ", and recovery.max_concurrent_starts is " +
-           std::to_string(cluster_.starts_max);
+           std::to_string(cluster_.policy.starts_max);
   }
-  const int limit = cluster_.host_starts_max;
+  const int limit = cluster_.policy.host_starts_max;
   const auto booting = on_hosts_.find(host.id);
   if (limit == 0 || booting == on_hosts_.end()) return {};
   // A large resource can boot for minutes, and must not block the failover of another.

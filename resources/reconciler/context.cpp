@@ -56,7 +56,7 @@ void block_other_labs(const ClusterState& cluster, ActionSpec& work) {
 Context::Context(const ClusterState& state)
     : cluster(state),
       index(state),
-      mass_failure(assess_mass_failure(state.hosts, state.mass_failure_share)),
+      mass_failure(assess_mass_failure(state.hosts, state.policy.mass_failure_share)),
       lowest_priority(lowest_priority_of(state)),
       reservations(state, index) {
   plan.mass_failure = mass_failure.reason;

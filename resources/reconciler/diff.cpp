@@ -428,7 +428,7 @@ void add_restart_effects(const Resource& before, const Resource& after, const Cl
                            : "only when you run agentctl restart or they have to move";
     by_time[time].push_back(name);
     to.is_disruptive = to.is_disruptive || !waits;
-    if (!stops && before.ensure == Ensure::running && !cluster.stopped.contains(InstanceName{name}))
+    if (!stops && before.ensure == Ensure::running && !cluster.stopped_by(InstanceName{name}))
       (waits ? to.deferred : to.restarts).push_back(name);
   }
   for (const auto& [time, group] : by_time)
@@ -468,7 +468,7 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   std::vector<std::string> resized, changed, unprotected, on_standby;
   const auto classify = [&](const Instance& old, const Instance& now) {
     const VmSpec& spec = *value_or(running, old.name, &old.spec);
-    const bool is_down = stops || cluster.stopped.contains(old.name);
+    const bool is_down = stops || cluster.stopped_by(old.name);
     const bool restarts =
         is_down || needs_restart(spec, now.spec) || changes_network(cluster, old, now);
     const bool runs_on = !restarts || (!is_down && after.resource->defers_restart(now.name));

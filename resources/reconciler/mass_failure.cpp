@@ -43,7 +43,7 @@ MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share
 
 ClusterState assume_confirmed_lost(ClusterState assumed, const std::vector<HostId>& hosts) {
   const bool mass_failure =
-      assess_mass_failure(assumed.hosts, assumed.mass_failure_share).is_active;
+      assess_mass_failure(assumed.hosts, assumed.policy.mass_failure_share).is_active;
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;

@@ -144,7 +144,7 @@ struct Plan {
   // deleted from the catalog.
   bool move_over = false;
   CloudPlan cloud;
-  // The outcomes of the entries of ClusterState::requests that have ended.
+  // The outcomes of the entries of JobDemands::requests that have ended.
   std::map<InstanceName, RequestOutcome> requests;
   // The changed DHCP leases. Each entry replaces Resource::leases in the catalog.
   std::map<ResourceName, Leases> new_leases{};

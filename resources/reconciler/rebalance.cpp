@@ -94,7 +94,7 @@ class Balance {
   void add(std::size_t resource, std::size_t which) {
     const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
-    if (cluster_.stopped.contains(instance.name)) return;
+    if (cluster_.stopped_by(instance.name)) return;
     const auto on = current_host(index_, desired, resource, which);
     if (!on || !ledger_.of(*on)) return;
     const Copies copies = index_.copies(resource, which);
@@ -106,7 +106,7 @@ class Balance {
       const bool healthy =
           copy->run == RunState::running && !copy->is_in_rescue() && copies.unknown.empty() &&
           copies.disks.empty() && !index_.in_flight(instance.name) &&
-          !cluster_.requests.contains(instance.name) &&
+          !cluster_.jobs.requests.contains(instance.name) &&
           std::ranges::none_of(
               copy->roles, [](const auto& role) { return role.second.health == Health::failing; });
       const bool free = !has_local_data(instance);

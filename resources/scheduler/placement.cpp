@@ -429,7 +429,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
   for (const HostView& host : cluster.hosts) {
     by_id_.emplace(host.id.value, hosts_.size());
     // A replica would be of little use without memory, even if nobody asks for failover capacity.
-    reserves_.emplace_back(host, std::max(cluster.failover_hosts.value_or(1), 1));
+    reserves_.emplace_back(host, std::max(cluster.policy.failover_hosts.value_or(1), 1));
     has_zones_ = has_zones_ || host.zone != cluster.hosts.front().zone;
     hosts_.push_back(reported_capacity(host));
     for (const Standby& standby : host.standbys) reserve_for_standby(host.id, standby.spec);
@@ -470,7 +470,7 @@ void CapacityLedger::reserve_for_promotions(const ClusterState& cluster, const S
     const DesiredResource& desired = *declared;
     if (desired.resource->ensure != Ensure::running) continue;
     for (const Instance& instance : desired.instances) {
-      if (!needs_replica_host(instance) || cluster.stopped.contains(instance.name)) continue;
+      if (!needs_replica_host(instance) || cluster.stopped_by(instance.name)) continue;
       if (cluster.scope && !cluster.scope->instances.contains(instance.name)) continue;
       const DiskRecord& record = records_.of(instance);
       reserve_unreported_replica(instance, record);

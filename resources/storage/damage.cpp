@@ -85,7 +85,7 @@ std::string advise_on_findings(const InstanceName& name, const SavedResync& resy
 
 // The reports count too, because the catalog follows them only after a plan.
 std::uint64_t generation_before_damage(const ClusterState& cluster, const InstanceName& name) {
-  ScrubRecord record = value_or(cluster.scrubs, name);
+  ScrubRecord record = value_or(cluster.jobs.scrubs, name);
   for (const Observed& seen : cluster.observed) {
     if (seen.primary.findings.id == 0 || seen.name != name) continue;
     if (const HostView* host = find_by(cluster.hosts, &HostView::id, seen.host))

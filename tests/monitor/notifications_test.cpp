@@ -91,7 +91,7 @@ TEST_F(Notifications, a_crash_is_sent_once_whichever_leaders_find_it) {
 TEST_F(Notifications, only_a_recent_scrub_that_has_repaired_is_sent) {
   ClusterState cluster;
   const std::int64_t now = moment().wall;
-  cluster.scrubs = {{{"a"}, {now, 2}}, {{"clean"}, {now, 0}}, {{"old"}, {now - 86400, 1}}};
+  cluster.jobs.scrubs = {{{"a"}, {now, 2}}, {{"clean"}, {now, 0}}, {{"old"}, {now - 86400, 1}}};
   for (const Incident& incident : find_incidents(cluster, {}, now))
     tracker_.add_incident(incident, moment());
   EXPECT_EQ(run(1min), Titles{"a scrub has repaired 2 blocks of the disk of a"});
@@ -116,7 +116,7 @@ TEST_F(Notifications, a_promotion_in_a_rollback_is_no_failover) {
   EXPECT_EQ(FailoverDetector().take(cluster, plan).size(), 1U);
   const auto snapshots = std::make_shared<SnapshotCatalog>();
   snapshots->rollbacks[{}] = {};
-  cluster.snapshots = snapshots;
+  cluster.jobs.snapshots = snapshots;
   EXPECT_EQ(FailoverDetector().take(cluster, plan).size(), 0U);
 }
 

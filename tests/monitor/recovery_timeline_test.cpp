@@ -24,8 +24,8 @@ class RecoveryTimelineTest : public testing::Test {
       instance.roles.push_back({"vm"});
     }
     cluster_.hosts.emplace_back().name = "node2";
-    cluster_.recovery_history = history_;
-    cluster_.time_to_loss = 2s;
+    cluster_.recovery.history = history_;
+    cluster_.recovery.time_to_loss = 2s;
     cluster_.failover_delay = 5s;
   }
 
@@ -140,9 +140,9 @@ TEST_F(RecoveryTimelineTest, ANewImageIsUnknown) {
 
 TEST_F(RecoveryTimelineTest, BootsWaitForTheirSlots) {
   record(10s, true);
-  cluster_.host_starts_max = 2;
+  cluster_.policy.host_starts_max = 2;
   EXPECT_EQ(predict().length(), 28s);
-  cluster_.starts_max = 1;
+  cluster_.policy.starts_max = 1;
   EXPECT_EQ(predict().length(), 38s);
 }
 

@@ -141,9 +141,9 @@ struct CheckedRequest {
                                 const InstanceName& name) const {
     const auto state_in = [&](const ClusterState& snapshot) {
       const Observed* vm = StateIndex(snapshot).may_run(name);
-      return std::tuple(snapshot.stopped.contains(name), value_or(snapshot.requests, name).id,
-                        vm ? vm->incarnation : Incarnation{},
-                        vm ? vm->outgoing_migration.failure.count : 0);
+      return std::tuple(
+          snapshot.stopped_by(name) != nullptr, value_or(snapshot.jobs.requests, name).id,
+          vm ? vm->incarnation : Incarnation{}, vm ? vm->outgoing_migration.failure.count : 0);
     };
     const DesiredResource* before = cluster.find_desired(desired.resource->name);
     return before && before->resource == desired.resource && state_in(cluster) == state_in(now);

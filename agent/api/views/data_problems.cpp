@@ -107,7 +107,7 @@ class DataProblems {
   }
 
   void add_expiring_snapshots(const Instance& instance, ResourceRow& row) const {
-    if (!cluster_.snapshots || cluster_.snapshots->names.empty()) return;
+    if (!cluster_.jobs.snapshots || cluster_.jobs.snapshots->names.empty()) return;
     // By the ID of the snapshot, and then by the volume.
     std::map<std::string, std::map<std::string, std::int64_t>> last_expiry;
     for (const SnapshotCopy& copy : find_snapshot_copies(
@@ -124,7 +124,7 @@ class DataProblems {
     for (const auto& [id, volumes] : last_expiry) {
       std::int64_t expires_at = INT64_MAX;
       for (const auto& [volume, last] : volumes) expires_at = std::min(expires_at, last);
-      const std::string* name = find_value(cluster_.snapshots->names, id);
+      const std::string* name = find_value(cluster_.jobs.snapshots->names, id);
       if (name == nullptr || expires_at > now_ + snapshot_expiry_notice) continue;
       ProblemRow& problem = *row.add_data_problems();
       problem.set_key("expiring-snapshot/" + instance.name.value + "/" + id);
@@ -142,15 +142,15 @@ class DataProblems {
   // A new replica gets no snapshots, so they stay unprotected after a failover or a drain. A disk
   // without a replica is a problem of its own.
   void add_unreplicated_snapshots(const Instance& instance, ResourceRow& row) const {
-    if (!cluster_.snapshots || cluster_.snapshots->names.empty() ||
-        cluster_.snapshots->busy.contains(instance.resource))
+    if (!cluster_.jobs.snapshots || cluster_.jobs.snapshots->names.empty() ||
+        cluster_.jobs.snapshots->busy.contains(instance.resource))
       return;
     const DiskRecord record = value_or(cluster_.disk_records, instance.name);
     if (find_replicas_in_sync(index_, record).empty()) return;
     std::map<std::string, std::set<std::string>> hosts;  // By the name of the snapshot.
     for (const SnapshotCopy& copy : find_snapshot_copies(cluster_, index_, instance, record)) {
       for (const auto& [id, files] : copy.holder->snapshots) {
-        const std::string* name = find_value(cluster_.snapshots->names, id);
+        const std::string* name = find_value(cluster_.jobs.snapshots->names, id);
         if (name && copy.has(id) && copy.host->state != cierzo::HostState::lost)
           hosts[*name].insert(copy.host->name);
       }

@@ -105,7 +105,8 @@ std::string cluster_in_maintenance(Duration left) {
 
 std::vector<std::string> find_snapshots_left_behind(const ClusterState& cluster, const Move& move) {
   const DesiredResource* desired = find_declaring_resource(cluster, move.instance);
-  if (!cluster.snapshots || cluster.snapshots->names.empty() || desired == nullptr) return {};
+  if (!cluster.jobs.snapshots || cluster.jobs.snapshots->names.empty() || desired == nullptr)
+    return {};
   const Instance& instance = *find_by(desired->instances, &Instance::name, move.instance);
   const StateIndex index(cluster);
   const DiskRecords records(cluster, index);

@@ -212,10 +212,9 @@ void BackupCoordinator::describe(const jobs::Job& job, api::JobRow& row) const {
 }
 
 void BackupCoordinator::fill_cluster_state(ClusterState& cluster) const {
-  cluster.backing_up.clear();
   for (const auto& [id, job] : jobs_.records()) {
     if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)
-      cluster.backing_up.insert({job.resource()});
+      cluster.jobs.backing_up.insert({job.resource()});
   }
 }
 

@@ -47,8 +47,8 @@ class CloneJobs final : public JobKind {
           job.has_clone() && !has_ended(job.state()) ? find_copy(job) : nullptr;
       if (copy == nullptr) continue;
       for (const Instance& vm : copy->instances)
-        cluster.stopped.emplace(vm.name, "the clone job " + id);
-      if (job.state() == jobs::RUNNING) cluster.backing_up.insert({job.clone().source()});
+        cluster.jobs.held.emplace(vm.name, "the clone job " + id);
+      if (job.state() == jobs::RUNNING) cluster.jobs.backing_up.insert({job.clone().source()});
     }
   }
 

@@ -1,5 +1,6 @@
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
+#include "monitor/health/disk_health.hpp"
 
 namespace cierzo {
 namespace {
@@ -16,6 +17,7 @@ class PathFaultsController final : public Controller {
   }
 
   void fill_cluster_state(ClusterState& cluster) const override {
+    cluster.host_faults = find_disk_faults(cluster.hosts);
     cluster.host_faults.insert(faults_.begin(), faults_.end());
   }
 

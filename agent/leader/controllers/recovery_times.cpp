@@ -39,9 +39,9 @@ class RecoveryTimesController final : public Controller {
   void fill_cluster_state(ClusterState& cluster) const override {
     const election::Timing& timing = context_.node.timing();
     const Duration guard_delay = timing.plus_drift(timing.guard_delay);
-    cluster.recovery_history = history_;
-    cluster.time_to_loss = timing.plus_drift(timing.host_lease) + guard_delay;
-    cluster.time_to_disk_release = timing.disk_release_delay() - guard_delay;
+    cluster.recovery.history = history_;
+    cluster.recovery.time_to_loss = timing.plus_drift(timing.host_lease) + guard_delay;
+    cluster.recovery.time_to_disk_release = timing.disk_release_delay() - guard_delay;
   }
 
   void after_status(const ClusterState& cluster, const Plan& plan,

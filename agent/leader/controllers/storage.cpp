@@ -76,6 +76,10 @@ void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
     }
     declared_ = collect_host_queries(resources);
   }
+  std::erase_if(images_,
+                [&](const auto& image) { return !declared_.images.contains(image.first); });
+  for (const std::string& image : declared_.images)
+    images_.emplace(image, executor_.now() + report_timeout);
   refresh_questions();
 }
 
@@ -84,9 +88,7 @@ void StorageController::before_plan() {
 }
 
 void StorageController::fill_cluster_state(ClusterState& cluster) const {
-  cluster.storage_awaited = sources_;
-  cluster.requirements_awaited = requirements_;
-  cluster.unasked = oversized_resources_;
+  cluster.awaited = {images_, sources_, requirements_, oversized_resources_};
   cluster.cut_from_ceph = cut_from_ceph_;
 }
 

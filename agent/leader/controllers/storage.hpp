@@ -47,9 +47,9 @@ class StorageController final : public Controller {
   // When a request first named each source and requirement.
   std::map<std::string, Time> probed_sources_;
   std::map<Requirement, Time> probed_requirements_;
-  // The sources and requirements that the hosts must report on now. Each has the time until which
-  // placement waits for the answers.
-  std::map<std::string, Time> sources_;
+  // The images, sources and requirements that the hosts must report on now. Each has the time until
+  // which placement waits for the answers.
+  std::map<std::string, Time> images_, sources_;
   std::map<Requirement, Time> requirements_;
   // The hosts that cannot reach Ceph while another host can, and since when.
   std::map<HostId, Time> cut_from_ceph_;

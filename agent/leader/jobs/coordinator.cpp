@@ -109,6 +109,7 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
 }
 
 void JobCoordinator::fill_cluster_state(ClusterState& cluster) const {
+  cluster.jobs = {};
   for (const auto& [details, kind] : kinds_) kind->fill_cluster_state(cluster);
 }
 

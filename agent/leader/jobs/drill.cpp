@@ -54,13 +54,13 @@ class DrillJobs final : public JobKind {
     const bool may_kill = jobs_.cancel_reason(*job).empty() &&
                           std::abs(deps_.wall_seconds() - job->created_at()) < drill_kill_seconds;
     for (const jobs::Drill::Vm& vm : job->drill().vms()) {
-      cluster.requests.emplace(InstanceName{vm.instance()},
-                               InstanceRequest{.kind = InstanceRequest::Kind::drill,
-                                               .id = job->id(),
-                                               .user = job->user(),
-                                               .to = {vm.to()},
-                                               .from = {job->drill().from()},
-                                               .vm = may_kill ? vm.incarnation() : ""});
+      cluster.jobs.requests.emplace(InstanceName{vm.instance()},
+                                    InstanceRequest{.kind = InstanceRequest::Kind::drill,
+                                                    .id = job->id(),
+                                                    .user = job->user(),
+                                                    .to = {vm.to()},
+                                                    .from = {job->drill().from()},
+                                                    .vm = may_kill ? vm.incarnation() : ""});
     }
   }
 

@@ -250,7 +250,8 @@ class InstanceJobs final : public JobKind {
   using JobKind::JobKind;
 
   void fill_cluster_state(ClusterState& cluster) const override {
-    cluster.requests = open_requests(jobs_.records());
+    for (auto& [name, request] : open_requests(jobs_.records()))
+      cluster.jobs.requests.insert_or_assign(name, std::move(request));
   }
 
   void after_status(const ClusterState& cluster, const Plan& plan,
@@ -262,7 +263,7 @@ class InstanceJobs final : public JobKind {
     }
     if (names.empty()) return;
     planned_.outcomes = plan.requests;
-    planned_.cluster.requests = cluster.requests;
+    planned_.cluster.jobs.requests = cluster.jobs.requests;
     planned_.cluster.hosts = cluster.hosts;
     for (const Observed& seen : cluster.observed) {
       if (names.contains(seen.name)) planned_.cluster.observed.push_back(seen);
@@ -288,7 +289,7 @@ class InstanceJobs final : public JobKind {
   void begin_round(JobRound& /*round*/) override {
     const auto requests = open_requests(jobs_.records());
     std::erase_if(planned_.status, [&](const auto& vm) {
-      const InstanceRequest then = value_or(planned_.cluster.requests, vm.first);
+      const InstanceRequest then = value_or(planned_.cluster.jobs.requests, vm.first);
       const InstanceRequest now = value_or(requests, vm.first);
       return then.id != now.id || then.kind != now.kind;
     });

@@ -16,7 +16,7 @@ namespace cierzo {
 // Returns what the job asks of the planner now.
 [[nodiscard]] InstanceRequest request_of(const jobs::Job& job);
 
-// Returns the request of each instance's newest open job, for ClusterState::requests.
+// Returns the request of each instance's newest open job, for JobDemands::requests.
 [[nodiscard]] std::map<InstanceName, InstanceRequest> open_requests(const JobRecords& records);
 
 }  // namespace cierzo

@@ -143,7 +143,7 @@ void Scrubs::catalog_changed(const election::Catalog& catalog) {
   }
 }
 
-void Scrubs::fill_cluster_state(ClusterState& cluster) const { cluster.scrubs = records_; }
+void Scrubs::fill_cluster_state(ClusterState& cluster) const { cluster.jobs.scrubs = records_; }
 
 void Scrubs::after_plan(const ClusterState& cluster, const Plan& plan) {
   candidates_.clear();

@@ -112,9 +112,9 @@ void PlanPremises::withdraw_outdated(const ClusterState& snapshot, Plan& plan) c
 
 bool is_computation_current(const ClusterState& then, const ClusterState& now) {
   const auto stored = [](const ClusterState& state) {
-    return std::tie(state.unreadable, state.disk_records, state.releases, state.stopped, state.move,
-                    state.maintenance, state.shutting_down, state.losing_quorum,
-                    state.cloud.launches);
+    return std::tie(state.unreadable, state.disk_records, state.releases, state.stopped,
+                    state.jobs.held, state.move, state.maintenance, state.shutting_down,
+                    state.losing_quorum, state.cloud.launches);
   };
   const auto has_same = [](const auto& first, const auto& other, auto key) {
     return std::ranges::equal(first, other, {}, key, key);
@@ -126,7 +126,7 @@ bool is_computation_current(const ClusterState& then, const ClusterState& now) {
   return stored(then) == stored(now) &&
          has_same(then.desired, now.desired, &DesiredResource::resource) &&
          has_same(then.hosts, now.hosts, host_state) &&
-         has_same(then.requests, now.requests,
+         has_same(then.jobs.requests, now.jobs.requests,
                   [](const auto& request) { return request.second.id; }) &&
          has_same(then.cloud.returning, now.cloud.returning,
                   [](const auto& entry) { return entry.first; }) &&

@@ -90,7 +90,7 @@ std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredReso
 
 // Returns CapacityShortage::unprotected. It covers one loss by default, even with two hosts.
 int count_unprotected(ClusterState cluster) {
-  cluster.failover_hosts = cluster.failover_hosts.value_or(1);
+  cluster.policy.failover_hosts = cluster.policy.failover_hosts.value_or(1);
   return capacity_shortage(std::move(cluster)).unprotected;
 }
 

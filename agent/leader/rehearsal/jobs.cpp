@@ -18,7 +18,7 @@ class Rehearsals final : public JobKind {
   void fill_cluster_state(ClusterState& cluster) const override {
     for (const auto& [id, job] : jobs_.records()) {
       if (job.has_rehearsal() && job.state() == jobs::RUNNING)
-        cluster.backing_up.insert({job.resource()});
+        cluster.jobs.backing_up.insert({job.resource()});
     }
   }
 

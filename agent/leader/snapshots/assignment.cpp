@@ -116,7 +116,7 @@ Assignment assign_snapshot(const ClusterState& cluster, const DesiredResource& d
     if (!instances.contains(instance.name)) continue;
     Assignment instance_assignment =
         assign_instance(cluster, index, desired, instance, records.of(instance),
-                        stopped || cluster.stopped.contains(instance.name));
+                        stopped || cluster.stopped_by(instance.name));
     if (!instance_assignment.wait_reason.empty()) return instance_assignment;
     all.parts.insert(all.parts.end(), instance_assignment.parts.begin(),
                      instance_assignment.parts.end());

@@ -143,7 +143,7 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
 }
 
 void SnapshotCoordinator::fill_cluster_state(ClusterState& cluster) const {
-  cluster.snapshots = for_planner_;
+  cluster.jobs.snapshots = for_planner_;
 }
 
 std::vector<const jobs::Snapshot*> SnapshotCoordinator::list(const std::string& resource) const {

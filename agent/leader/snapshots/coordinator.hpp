@@ -83,7 +83,7 @@ class SnapshotCoordinator final : public JobKind {
                                         bool is_numbered) const;
 
   std::map<std::string, jobs::Snapshot> records_;        // By ID.
-  std::shared_ptr<const SnapshotCatalog> for_planner_;   // ClusterState::snapshots
+  std::shared_ptr<const SnapshotCatalog> for_planner_;   // JobDemands::snapshots
   std::map<ResourceName, std::set<HostId>> unsearched_;  // See read_unsearched_hosts().
   bool is_search_due_ = false;  // The last plan has seen that one of those hosts has reported.
   // A copy of the catalog for stop_and_fail(). It is empty unless a rollback is in progress.

@@ -66,7 +66,7 @@ std::vector<election::CatalogChange> search_for_snapshots(
   std::vector<election::CatalogChange> changes;
   for (auto& [id, names] : instances) {
     jobs::Snapshot snapshot = make_recovered_snapshot(id, desired.resource->name, now);
-    if (cluster.snapshots->names.contains(id)) {
+    if (cluster.jobs.snapshots->names.contains(id)) {
       const jobs::Snapshot* earlier = find_value(stored, id);
       if (earlier == nullptr || earlier->name() != snapshot.name()) continue;
       snapshot = *earlier;
@@ -81,7 +81,8 @@ std::vector<election::CatalogChange> search_for_snapshots(
 std::vector<election::CatalogChange> adopt_recovered_snapshots(const DesiredResource& desired,
                                                                const ClusterState& cluster,
                                                                std::int64_t now) {
-  if (!cluster.snapshots || !cluster.may_be_newer_than_catalog(desired.resource->name)) return {};
+  if (!cluster.jobs.snapshots || !cluster.may_be_newer_than_catalog(desired.resource->name))
+    return {};
   std::set<HostId> all, unsearched;
   for (const HostView& host : cluster.hosts) {
     all.insert(host.id);

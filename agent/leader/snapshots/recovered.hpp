@@ -26,7 +26,7 @@ namespace cierzo {
 
 // Returns the records for the forgotten snapshots of the resource on these hosts. `stored` has the
 // existing records by ID; one that an earlier search has made gets the instances that it lacks.
-// `now` is in seconds since 1970. Precondition: ClusterState::snapshots is set.
+// `now` is in seconds since 1970. Precondition: JobDemands::snapshots is set.
 [[nodiscard]] std::vector<election::CatalogChange> search_for_snapshots(
     const DesiredResource& desired, const ClusterState& cluster, const std::set<HostId>& hosts,
     const std::map<std::string, jobs::Snapshot>& stored, std::int64_t now);

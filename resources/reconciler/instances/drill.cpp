@@ -185,7 +185,7 @@ DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from
   const StateIndex index(cluster);
   DrillPlan drill;
   for (const Instance& instance : desired->instances) {
-    if (const InstanceRequest* other = find_value(cluster.requests, instance.name)) {
+    if (const InstanceRequest* other = find_value(cluster.jobs.requests, instance.name)) {
       return {{"job " + other->id + " is working on " + instance.name.value,
                "run: agentctl job show --wait " + other->id}};
     }
@@ -196,7 +196,7 @@ DrillPlan plan_drill(ClusterState cluster, const ResourceName& name, HostId from
           .kind = InstanceRequest::Kind::drill, .from = from, .vm = to_string(vm->incarnation)};
   }
   // The planner's functions find the requests in the state.
-  cluster.requests.insert(drill.requests.begin(), drill.requests.end());
+  cluster.jobs.requests.insert(drill.requests.begin(), drill.requests.end());
   reconciler::Context ctx(cluster);
   const auto resource = static_cast<std::size_t>(desired - cluster.desired.data());
   drill.problem = {drill.requests.empty() ? "it has no running VM on " + index.host_name(from)

@@ -102,9 +102,9 @@ Reason why_disks_wait(Context& ctx, const Subject& s, const ResizeVm& work) {
     return Reason{ReasonCode::resize_pending, std::move(text)};
   };
   const ClusterState& cluster = ctx.cluster;
-  if (cluster.backing_up.contains(s.instance.resource))
+  if (cluster.jobs.backing_up.contains(s.instance.resource))
     return pending("waiting for the end of a backup; see: agentctl job list");
-  if (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource))
+  if (cluster.jobs.snapshots && cluster.jobs.snapshots->busy.contains(s.instance.resource))
     return pending("waiting for the end of a snapshot");
   if (!storage_traits(s.vm->disk).replicated) return {};
   const ReplicationRecord& record = ctx.disk_record(s).replication;

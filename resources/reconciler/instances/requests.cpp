@@ -175,7 +175,7 @@ bool is_paused_for_good(const Subject& s) {
 Decision stop_instance(Context& ctx, const Subject& s) {
   if (s.vm) {
     const InstanceRequest* request = ctx.cluster.find_request(s.name, RequestKind::stop);
-    return power_off(ctx, s, "stopped by " + ctx.cluster.stopped.at(s.name),
+    return power_off(ctx, s, "stopped by " + *ctx.cluster.stopped_by(s.name),
                      request != nullptr && request->force);
   }
   return await_stop_of_unknown_vm(ctx, s);
@@ -215,7 +215,7 @@ Decision reset_hung_process(Context& ctx, const Subject& s) {
 
 Decision advance_user_request(Context& ctx, ImageDistribution& images, LiveMigration& migrations,
                               const Subject& s) {
-  const InstanceRequest* request = find_value(ctx.cluster.requests, s.name);
+  const InstanceRequest* request = find_value(ctx.cluster.jobs.requests, s.name);
   if (!request || request->kind == RequestKind::stop) return Decision::pass();
   const bool rescues = !request->rescue_cd.empty();
   if (request->kind == RequestKind::start)
@@ -260,7 +260,7 @@ namespace cierzo {
 RequestProblem check_request(ClusterState cluster, const InstanceName& name,
                              InstanceRequest& request) {
   // The planner's functions find the request in the state, so it is completed there.
-  InstanceRequest& checked = cluster.requests[name] = request;
+  InstanceRequest& checked = cluster.jobs.requests[name] = request;
   reconciler::Context ctx(cluster);
   RequestProblem problem;
   for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {

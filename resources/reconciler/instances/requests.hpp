@@ -1,4 +1,4 @@
-// Carries out what users ask of one instance: ClusterState::requests and ClusterState::stopped.
+// Carries out what users ask of one instance: JobDemands::requests and ClusterState::stopped.
 // (docs/design/INSTANCES.md, "Requests")
 #pragma once
 #include <string>

@@ -10,7 +10,7 @@
 namespace cierzo {
 
 const InstanceRequest* find_rescue_request(const ClusterState& cluster, const InstanceName& name) {
-  const InstanceRequest* request = find_value(cluster.requests, name);
+  const InstanceRequest* request = find_value(cluster.jobs.requests, name);
   return request && !request->rescue_cd.empty() ? request : nullptr;
 }
 

@@ -86,7 +86,7 @@ bool must_move(const Context& ctx, const Subject& s, const RecordedReplica& repl
 
 // The next step of a sync would cancel the backup. A move that only improves the placement waits.
 bool sync_awaits_backup(const Context& ctx, const Subject& s) {
-  if (!ctx.cluster.backing_up.contains(s.instance.resource)) return false;
+  if (!ctx.cluster.jobs.backing_up.contains(s.instance.resource)) return false;
   const ReplicationRecord& record = ctx.disk_record(s).replication;
   const auto moves = [&](const RecordedReplica& recorded) { return must_move(ctx, s, recorded); };
   return !s.vm->primary.has_link(Link::hashing) && !s.vm->primary.has_link(Link::copying) &&
@@ -249,7 +249,7 @@ DiskRedundancy describe_redundancy(const Context& ctx, const Subject& s, const R
   DiskRedundancy entry{s.name, record.replication.state, record.host, {}, 0, 0, pending.text};
   entry.blocked = pending.code == ReasonCode::replica_missing;
   entry.copies = s.instance.replication.copies;
-  entry.scrub = value_or(ctx.cluster.scrubs, s.name);
+  entry.scrub = value_or(ctx.cluster.jobs.scrubs, s.name);
   if (entry.state == ReplicationState::promoting) {
     entry.replica = record.replication.replica;
     return entry;

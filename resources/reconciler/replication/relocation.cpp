@@ -159,8 +159,8 @@ bool Relocations::may_begin(const Subject& s, Duration delay) {
   };
   if (syncing_hosts().contains(primary.id) || primary.degraded || primary.maintenance ||
       cluster.maintenance || cluster.network_maintenance || cluster.move ||
-      cluster.backing_up.contains(s.instance.resource) ||
-      (cluster.snapshots && cluster.snapshots->busy.contains(s.instance.resource)) ||
+      cluster.jobs.backing_up.contains(s.instance.resource) ||
+      (cluster.jobs.snapshots && cluster.jobs.snapshots->busy.contains(s.instance.resource)) ||
       std::ranges::any_of(cluster.hosts, is_in_transition) || needs_disk_without_sync(ctx_, s))
     return false;
   const Failure& failure = s.vm->replication;

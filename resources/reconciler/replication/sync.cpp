@@ -72,13 +72,13 @@ void order_audit(const Context& ctx, const Subject& s, const HostedReplica& targ
     copy.history = target.replica->history;
     copy.history.missed_a_run = former->missed_a_run;
     // No crash explains what a scrub has found before it.
-    if (value_or(ctx.cluster.scrubs, s.name).disputed != 0) {
+    if (value_or(ctx.cluster.jobs.scrubs, s.name).disputed != 0) {
       copy.history.idle = copy.history.volumes;
       copy.history.has_crashed = false;
     }
   }
   if (!copy.generations.empty()) copy.audit = copy.generation;
-  const std::vector<SavedResync> resyncs = value_or(ctx.cluster.scrubs, s.name).resyncs;
+  const std::vector<SavedResync> resyncs = value_or(ctx.cluster.jobs.scrubs, s.name).resyncs;
   if (const SavedResync* open = find_by(resyncs, &SavedResync::is_open, true))
     copy.first_open_audit = open->found.id;
 }

@@ -69,7 +69,8 @@ bool has_last_snapshot_copy(const ClusterState& cluster, const SnapshotCopies& c
       return other.is_current() && other.holder->snapshots.contains(snapshot.first) &&
              !is_suspect_snapshot(cluster, snapshot.first, other.holder->instance, other.host->id);
     };
-    return (!cluster.snapshots || cluster.snapshots->may_be_wanted(snapshot.first, host)) &&
+    return (!cluster.jobs.snapshots ||
+            cluster.jobs.snapshots->may_be_wanted(snapshot.first, host)) &&
            std::ranges::none_of(copies, is_kept);
   };
   return std::ranges::any_of(copies, [&](const SnapshotCopy& copy) {
@@ -116,8 +117,8 @@ SnapshotsOnHost find_snapshots_on(const ClusterState& cluster, const SnapshotCop
     if (!copy.is_current() || copy.host->id != host || copy.holder->pooled) continue;
     for (const auto& snapshot : copy.holder->snapshots) {
       // Without the records, every snapshot may be wanted, and its ID stands in for its name.
-      const std::string* name = cluster.snapshots
-                                    ? find_value(cluster.snapshots->names, snapshot.first)
+      const std::string* name = cluster.jobs.snapshots
+                                    ? find_value(cluster.jobs.snapshots->names, snapshot.first)
                                     : &snapshot.first;
       if (name == nullptr) continue;
       const bool is_elsewhere = std::ranges::any_of(copies, [&](const SnapshotCopy& other) {

@@ -37,7 +37,7 @@ using SnapshotCopies = std::vector<SnapshotCopy>;
 // True when the host's copy of the instance's snapshot may be damaged.
 [[nodiscard]] inline bool is_suspect_snapshot(const ClusterState& cluster, const std::string& id,
                                               const InstanceName& instance, HostId host) {
-  return cluster.snapshots && cluster.snapshots->suspect.contains({id, instance, host});
+  return cluster.jobs.snapshots && cluster.jobs.snapshots->suspect.contains({id, instance, host});
 }
 
 // True when a copy on `host` has a snapshot that no current copy has, so that it must be retained

@@ -84,8 +84,8 @@ class InstanceRollback {
   }
 
   [[nodiscard]] bool is_in_snapshot(const std::string& volume) const {
-    if (cluster_.snapshots &&
-        cluster_.snapshots->volumes.contains({id_, instance_.name.value + "/" + volume}))
+    if (cluster_.jobs.snapshots &&
+        cluster_.jobs.snapshots->volumes.contains({id_, instance_.name.value + "/" + volume}))
       return true;
     return std::ranges::any_of(copies_, [&](const SnapshotCopy& copy) {
       return value_or(copy.holder->snapshots, id_).volumes.contains(volume);

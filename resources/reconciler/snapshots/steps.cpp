@@ -84,7 +84,7 @@ void delete_one_snapshot(Context& ctx, const Subject& s) {
       continue;
     for (const auto& [id, files] : copy.holder->snapshots) {
       const DeleteSnapshot work{id, copy.holder->replica, copy.holder->pooled};
-      if (ctx.cluster.snapshots->may_be_wanted(id, copy.host->id) ||
+      if (ctx.cluster.jobs.snapshots->may_be_wanted(id, copy.host->id) ||
           !ctx.action_obstacle(s.name, copy.host->id, work).empty()) {
         continue;
       }
@@ -98,8 +98,9 @@ void delete_one_snapshot(Context& ctx, const Subject& s) {
 
 Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s) {
   const Resource& resource = *s.desired.resource;
-  const Rollback* rollback =
-      ctx.cluster.snapshots ? find_value(ctx.cluster.snapshots->rollbacks, resource.name) : nullptr;
+  const Rollback* rollback = ctx.cluster.jobs.snapshots
+                                 ? find_value(ctx.cluster.jobs.snapshots->rollbacks, resource.name)
+                                 : nullptr;
   if (rollback == nullptr || !rollback->covers(s.name) || resource.ensure == Ensure::absent)
     return Decision::pass();
   const bool is_alone = !rollback->only.value.empty();
@@ -127,12 +128,12 @@ bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
 
 void delete_orphaned_snapshots(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
-  if (!cluster.snapshots) return;
+  if (!cluster.jobs.snapshots) return;
   std::set<InstanceName> littered;
   for (const HostView& host : cluster.hosts) {
     for (const SnapshotHolder& holder : host.snapshot_holders) {
       for (const auto& [id, files] : holder.snapshots) {
-        if (holder.retained.empty() && !cluster.snapshots->names.contains(id))
+        if (holder.retained.empty() && !cluster.jobs.snapshots->names.contains(id))
           littered.insert(holder.instance);
       }
     }
@@ -143,7 +144,7 @@ void delete_orphaned_snapshots(Context& ctx) {
     const DesiredResource& desired = cluster.desired[resource];
     const ResourceName& name = desired.resource->name;
     // A recovered catalog may lack snapshots that are wanted. (rule 22: bootstrap and recovery)
-    if (cluster.snapshots->busy.contains(name) || cluster.may_be_newer_than_catalog(name) ||
+    if (cluster.jobs.snapshots->busy.contains(name) || cluster.may_be_newer_than_catalog(name) ||
         desired.resource->ensure == Ensure::absent) {
       continue;
     }

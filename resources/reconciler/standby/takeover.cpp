@@ -47,7 +47,7 @@ std::string why_no_standby(const Context& ctx, const Subject& s) {
   if (std::string why = standby_storage_obstacle(s.instance); !why.empty()) return why;
   // The next VM must boot from the root disk that the administrator has asked for.
   const DiskRecord& record = ctx.disk_record(s);
-  const auto& snapshots = ctx.cluster.snapshots;
+  const auto& snapshots = ctx.cluster.jobs.snapshots;
   const Rollback* rollback =
       snapshots ? find_value(snapshots->rollbacks, s.instance.resource) : nullptr;
   const bool is_replaced =
@@ -99,7 +99,7 @@ bool may_restart_on_standby(const Context& ctx, const Subject& s) {
   if (!s.vm && ctx.cluster.find_drill(s.name)) return s.instance.standby;
   const auto& move = ctx.cluster.move;
   return s.instance.standby && (s.instance.stateful || s.instance.volumes.empty()) &&
-         may_replace_root_disk(ctx, s) && !ctx.cluster.requests.contains(s.name) &&
+         may_replace_root_disk(ctx, s) && !ctx.cluster.jobs.requests.contains(s.name) &&
          !(move && move->instance == s.name) && !has_disk_with_snapshots(ctx, s);
 }
 

@@ -264,7 +264,8 @@ std::set<InstanceName> surplus_with_unknown_data(const ClusterState& cluster) {
     return host.state == HostState::lost && !host.inventory_known;
   };
   if (std::ranges::none_of(cluster.hosts, never_reported)) return {};
-  const bool protecting = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).is_active;
+  const bool protecting =
+      assess_mass_failure(cluster.hosts, cluster.policy.mass_failure_share).is_active;
   std::set<InstanceName> names;
   for (const DesiredResource& desired : cluster.desired) {
     for (const auto& [name, surplus] : desired.surplus) {

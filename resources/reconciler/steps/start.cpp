@@ -287,7 +287,7 @@ Decision start_on_disk(Context& ctx, ImageDistribution& images, const Subject& s
 // Makes the instance wait, for a limited time, until all hosts have reported whether they have its
 // image. The first host to report would otherwise get more than its share of VMs.
 Decision await_image_reports(Context& ctx, const Subject& s) {
-  const Time until = value_or(ctx.cluster.images_awaited, s.instance.image, Time::min());
+  const Time until = value_or(ctx.cluster.awaited.images, s.instance.image, Time::min());
   if (until <= ctx.cluster.now) return Decision::pass();
   const std::vector<std::string> names = hosts_yet_to_report_image(s.instance, ctx.ledger());
   if (names.empty()) return Decision::pass();
@@ -533,7 +533,7 @@ void reserve_restart_capacity(Context& ctx, std::optional<int> priority) {
     if (desired.resource->ensure != Ensure::running) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
-      if (!returning.contains(instance.name.value) || ctx.cluster.stopped.contains(instance.name))
+      if (!returning.contains(instance.name.value) || ctx.cluster.stopped_by(instance.name))
         continue;
       const Subject s = ctx.subject(resource, which);
       if (priority && desired.resource->priority < *priority && !has_failed_over_to_replica(ctx, s))

@@ -438,7 +438,7 @@ class ScrubJobs : public Jobs {
   ScrubRecord last_scrub() const {
     ClusterState state;
     leader_->fill_cluster_state(state);
-    return value_or(state.scrubs, vms_.front().name);
+    return value_or(state.jobs.scrubs, vms_.front().name);
   }
 
   std::vector<Replica> replicas_;

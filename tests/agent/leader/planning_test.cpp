@@ -172,7 +172,7 @@ TEST_F(UnreadableJobs, DoNotKeepOtherVmsFromStartingAndAreReadAgainLater) {
   executor_.run_for(15s);
   leader_->tick();
   EXPECT_FALSE(leader_->cluster().lacks_records);
-  EXPECT_NE(leader_->cluster().snapshots, nullptr);
+  EXPECT_NE(leader_->cluster().jobs.snapshots, nullptr);
 }
 
 TEST_F(UnreadableJobs, StartNoVmThatIsBeingRolledBack) {

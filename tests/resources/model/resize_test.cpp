@@ -125,7 +125,7 @@ TEST(Resize, OnlyTheDisksWaitForABackup) {
   ClusterState cluster =
       host_with(sized_vm("vm_mem_max: 4G"), sized_vm("vm_mem_max: 4G, disk_size: 1G"));
   EXPECT_EQ(plan(cluster).actions.size(), 1U);
-  cluster.backing_up = {{"db"}};
+  cluster.jobs.backing_up = {{"db"}};
   EXPECT_TRUE(plan(cluster).actions.empty());
   cluster.desired = {sized_vm("vm_mem: 2G, vm_mem_max: 4G, disk_size: 1G")};
   const Plan planned = plan(cluster);

@@ -199,7 +199,7 @@ TEST(KnownDamage, OutlastsLaterCrashesAndWarnsOfEachCopy) {
   ClusterState cluster;
   const InstanceName name{"db-1"};
   cluster.disk_records[name].replication.state = ReplicationState::in_sync;
-  ScrubRecord& record = cluster.scrubs[name];
+  ScrubRecord& record = cluster.jobs.scrubs[name];
   EXPECT_TRUE(record_resync_findings(record, suspected, "node1"));
   EXPECT_TRUE(record_resync_findings(record, {9, 1}, "node2"));
   EXPECT_NE(

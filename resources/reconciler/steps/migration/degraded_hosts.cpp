@@ -12,7 +12,7 @@ namespace {
 constexpr int automatic_migrations_max = 2;
 
 bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
-  const auto& known = ctx.cluster.snapshots;
+  const auto& known = ctx.cluster.jobs.snapshots;
   if (known ? known->names.empty() : !ctx.cluster.lacks_records) return false;
   const SnapshotCopies copies =
       find_snapshot_copies(ctx.cluster, ctx.index, s.instance, ctx.disk_record(s));
@@ -22,7 +22,7 @@ bool has_sole_snapshots(const Context& ctx, const Subject& s, HostId host) {
 // A move would cancel the backup, which may have taken hours. A replica does not wait, because it
 // slows down a VM on a healthy host.
 bool move_awaits_backup(const Context& ctx, const Subject& s, const HostView& from) {
-  return ctx.cluster.backing_up.contains(s.instance.resource) && !from.disk_health.failing;
+  return ctx.cluster.jobs.backing_up.contains(s.instance.resource) && !from.disk_health.failing;
 }
 
 bool is_among_degraded_moves(const Context& ctx, const Subject& s) {

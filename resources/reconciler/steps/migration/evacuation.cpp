@@ -137,7 +137,7 @@ int reserve_evacuations(Context& ctx) {
     return cluster.find_drill(entry.first) != nullptr;
   };
   if (!cluster.move && std::ranges::none_of(cluster.hosts, is_evacuated) &&
-      std::ranges::none_of(cluster.requests, is_drill))
+      std::ranges::none_of(cluster.jobs.requests, is_drill))
     return 0;
   int evacuating = 0;
   for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
@@ -335,7 +335,7 @@ std::string Evacuation::why_restart_must_wait(const Subject& s) {
     if (const InstanceName* other = find_other_unready(s))
       return "waiting for " + other->value + " to become ready";
   }
-  const int starts_max = ctx_.cluster.starts_max;
+  const int starts_max = ctx_.cluster.policy.starts_max;
   const int limit = starts_max > 0 ? std::min(moves_max, starts_max) : moves_max;
   return evacuating_ < limit
              ? ""

@@ -170,7 +170,7 @@ std::string describe_leftover(const Context& ctx, const Observed& vm, const Obse
 std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, const MigrateVm& work) {
   using Kind = InstanceRequest::Kind;
   if (s.ensure != Ensure::running) return "the VM is to be stopped";
-  if (const InstanceRequest* asked = find_value(ctx.cluster.requests, s.name)) {
+  if (const InstanceRequest* asked = find_value(ctx.cluster.jobs.requests, s.name)) {
     if (asked->kind == Kind::restart) return asked->user + " has asked for a restart";
     if (asked->kind == Kind::reset && s.vm->last_reset != asked->id)
       return asked->user + " has asked for a reset";

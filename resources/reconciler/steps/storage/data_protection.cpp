@@ -224,7 +224,7 @@ Decision reset_disk(Context& ctx, const Subject& s) {
 }
 
 Decision await_storage_reports(Context& ctx, const Subject& s) {
-  if (ctx.cluster.unasked.contains(s.instance.resource)) {
+  if (ctx.cluster.awaited.unasked.contains(s.instance.resource)) {
     return ctx.block(s.name, ReasonCode::requirement_unmet,
                      "the resources together name more files, devices and networks than the hosts "
                      "can report on, and " +
@@ -240,8 +240,8 @@ Decision await_storage_reports(Context& ctx, const Subject& s) {
       return !host.requirements.contains(requirement);
     });
     if (disk == nullptr && unchecked == requirements.end()) continue;
-    const Time until = disk ? value_or(ctx.cluster.storage_awaited, disk->source, Time::min())
-                            : value_or(ctx.cluster.requirements_awaited, *unchecked, Time::min());
+    const Time until = disk ? value_or(ctx.cluster.awaited.storage, disk->source, Time::min())
+                            : value_or(ctx.cluster.awaited.requirements, *unchecked, Time::min());
     if (until <= ctx.cluster.now) continue;
     ctx.requeue(until);
     return ctx.wait(s.name, ReasonCode::waiting_for_report,

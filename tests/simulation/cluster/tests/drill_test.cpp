@@ -215,7 +215,7 @@ TEST_F(Drill, checks_again_before_the_kill) {
   declare(replicated, partner);
   declare_wiki("node3", stateless);
   ClusterState accepted = cluster.agent(*cluster.leader())->leader()->cluster();
-  accepted.requests = plan_drill(accepted, {"crm"}, node1).requests;
+  accepted.jobs.requests = plan_drill(accepted, {"crm"}, node1).requests;
   const auto kills = [](const ClusterState& now) {
     return std::ranges::count_if(plan(now).actions, [](const Action& action) {
       return std::holds_alternative<StopVm>(action.work);
@@ -232,7 +232,7 @@ TEST_F(Drill, checks_again_before_the_kill) {
   EXPECT_EQ(plan(state).requests.at(vm).error, "crm-vm-1: its disk is not in sync");
 
   state = accepted;
-  state.scrubs[vm].disputed = 1;
+  state.jobs.scrubs[vm].disputed = 1;
   EXPECT_EQ(kills(state), 0);
   EXPECT_EQ(plan(state).requests.at(vm).error, "crm-vm-1: its disk may be damaged");
 
