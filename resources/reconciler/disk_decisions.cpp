@@ -4,6 +4,7 @@
 
 #include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/promotion.hpp"
@@ -147,9 +148,9 @@ bool is_based_on(const RetainedDisk& disk, const std::string& image) {
 const HostView* find_restore_host(const ClusterState& cluster, const Instance& instance,
                                   const std::string& id, const Observed* vm) {
   const auto suitability = [&](const HostView& host) {
-    return std::pair(StateIndex::answers(host) && !host.is_drained_for(instance) &&
-                         !host.maintenance && pool_rank(instance, host),
-                     vm && vm->host == host.id);
+    return std::pair(
+        StateIndex::answers(host) && !is_host_closed(host, &instance) && pool_rank(instance, host),
+        vm && vm->host == host.id);
   };
   const HostView* best = nullptr;
   for (const HostView& host : cluster.hosts) {
@@ -292,14 +293,8 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   if (!StateIndex::answers(*host)) {
     return {Verdict::refused, on_host + "is offline", "bring the host back, then try again"};
   }
-  if (host->is_drained_for(instance)) {
-    return {Verdict::refused, on_host + "is drained",
-            "undrain it first: agentctl host undrain " + host->name};
-  }
-  if (host->maintenance || cluster.maintenance) {
-    return {Verdict::refused, on_host + "is in maintenance",
-            "end the maintenance first: agentctl maintenance off"};
-  }
+  if (const std::string why = why_host_is_closed(cluster, *host, &instance); !why.empty())
+    return {Verdict::refused, on_host + why, advice_to_open(*host, instance)};
   if (!pool_rank(instance, *host)) {
     return {Verdict::refused, on_host + "is not in the instance's pool",
             "add the host to `pool` in the manifest first"};

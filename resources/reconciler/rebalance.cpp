@@ -6,6 +6,7 @@
 
 #include <cmath>
 #include "resources/common/lookup.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/migration/live_migration.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -104,9 +105,8 @@ class Balance {
     if (copy) {
       const HostView& host = *ledger_.of(*on)->host;
       const bool healthy =
-          copy->run == RunState::running && !copy->is_in_rescue() && copies.unknown.empty() &&
-          copies.disks.empty() && !index_.in_flight(instance.name) &&
-          !cluster_.jobs.requests.contains(instance.name) &&
+          !is_vm_busy(*copy) && copies.unknown.empty() && copies.disks.empty() &&
+          !index_.in_flight(instance.name) && !cluster_.jobs.requests.contains(instance.name) &&
           std::ranges::none_of(
               copy->roles, [](const auto& role) { return role.second.health == Health::failing; });
       const bool free = !has_local_data(instance);
@@ -114,8 +114,7 @@ class Balance {
       if (reconciler::can_migrate(host, instance, *copy)) placed.live_from = &host;
       placed.only_live = !free;
       const bool syncs = syncing_replica(ledger_.records().of(instance).replication) != nullptr;
-      placed.stays = !healthy || syncs || (!free && !placed.live_from) || host.maintenance ||
-                     host.drain != HostDrain::no;
+      placed.stays = !healthy || syncs || (!free && !placed.live_from) || is_host_closed(host);
     }
     placed_.push_back(placed);
   }

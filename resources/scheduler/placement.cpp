@@ -7,6 +7,7 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/model/network/gateway_vm.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/scheduler/plan_scope.hpp"
@@ -49,9 +50,7 @@ std::string state_problem(const HostView& host) {
 std::string closed(const HostView& host, const PlacementRequest* request = nullptr) {
   if (request && request->leaves == host.id) return "is its current host";
   if (request && request->only && request->only != host.id) return "is not the requested host";
-  if (request ? host.is_drained_for(*request->instance) : host.drain != HostDrain::no)
-    return describe_drain(host);
-  return host.maintenance ? "is in maintenance" : "";
+  return why_host_is_closed(host, request ? request->instance : nullptr);
 }
 
 // A host lists its whole image directory, but only the absolute paths that it was asked about.

@@ -4,6 +4,7 @@
 
 #include "resources/backup/groups.hpp"
 #include "resources/backup/policy.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
@@ -147,9 +148,8 @@ Assignment place_restored(const ClusterState& cluster, const StateIndex& index,
     // A shared disk may not exist until it is restored.
     if (problem.empty() && storage_traits(instance.disk).managed)
       problem = ledger.storage_problem(instance, host);
-    if (problem.empty() &&
-        (host.is_drained_for(instance) || host.maintenance || cluster.maintenance))
-      problem = {ReasonCode::maintenance, "is drained or in maintenance"};
+    if (problem.empty())
+      problem = {ReasonCode::maintenance, why_host_is_closed(cluster, host, &instance)};
     if (!problem.empty()) {
       refusals += (refusals.empty() ? ": " : "; ") + host.name + " " + problem.text;
       continue;
@@ -188,11 +188,9 @@ Assignment check_kept_disks(const StateIndex& index, const DiskRecord& record,
                                instance.name.value;
     return may_pass ? wait_for(advice) : give_up(advice);
   }
-  if (host->is_drained_for(instance))
-    return give_up(text + "is drained; undrain it first: agentctl host undrain " + name);
-  return give_up(text + (host->maintenance ? "is in maintenance; end the maintenance first"
-                                           : "cannot take the VM; see: agentctl describe " +
-                                                 instance.name.value));
+  if (const std::string why = why_host_is_closed(*host, &instance); !why.empty())
+    return give_up(text + why + "; " + advice_to_open(*host, instance));
+  return give_up(text + "cannot take the VM; see: agentctl describe " + instance.name.value);
 }
 
 Assignment assign_restore(const ClusterState& cluster, const StateIndex& index,
@@ -239,7 +237,7 @@ Assignment assign_verification(const ClusterState& cluster, const StateIndex& in
     const auto allows = [&](const Instance& instance) {
       return pool_rank(instance, host).has_value();
     };
-    if (host.drain != HostDrain::no || host.maintenance) continue;
+    if (is_host_closed(host)) continue;
     if (desired && !std::ranges::any_of(desired->instances, allows)) continue;
     if (!best || merit(id) > merit(*best)) best = id;
   }
@@ -330,8 +328,7 @@ std::vector<HostId> backup_hosts(const ClusterState& cluster) {
   std::vector<HostId> hosts;
   for (const bool closed : {false, true}) {
     for (const HostView& host : cluster.hosts) {
-      const bool is_closed = host.drain != HostDrain::no || host.maintenance;
-      if (StateIndex::answers(host) && is_closed == closed) hosts.push_back(host.id);
+      if (StateIndex::answers(host) && is_host_closed(host) == closed) hosts.push_back(host.id);
     }
   }
   return hosts;

@@ -4,6 +4,7 @@
 
 #include "agent/leader/snapshots/assignment.hpp"
 #include "manifests/join.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/damage.hpp"
@@ -65,8 +66,7 @@ std::vector<backup::Part> find_pool_readers(const ClusterState& cluster, const I
 std::string clone_host_problem(const ClusterState& cluster, const CapacityLedger& ledger,
                                const FreeCapacity& capacity, const Instance& copy) {
   const HostView& host = *capacity.host;
-  if (host.drain != HostDrain::no) return describe_drain(host);
-  if (host.maintenance || cluster.maintenance) return "is in maintenance";
+  if (std::string why = why_host_is_closed(cluster, host); !why.empty()) return why;
   if (!pool_rank(copy, host)) return "is not in its pool";
   const Reason lack =
       disk_space_problem(capacity, copy.storage_class, ledger.disk_needed(copy, host.id));

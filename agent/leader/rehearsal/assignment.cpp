@@ -10,6 +10,7 @@
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
 #include "resources/desired/guest_needs.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/scheduler/platforms.hpp"
 
@@ -75,8 +76,7 @@ Assignment locate_kept_disks(const ClusterState& cluster, const StateIndex& inde
 // Returns why the host cannot run the test VMs whatever its load is, as a phrase after its name.
 std::string sandbox_host_problem(const FreeCapacity& capacity, const DesiredResource& changed) {
   const HostView& host = *capacity.host;
-  if (host.drain != HostDrain::no) return describe_drain(host);
-  if (host.maintenance) return "is in maintenance";
+  if (std::string why = why_host_is_closed(host); !why.empty()) return why;
   bool is_in_pool = false;
   for (Instance vm : changed.instances) {
     is_in_pool = is_in_pool || pool_rank(vm, host).has_value();

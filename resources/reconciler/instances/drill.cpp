@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/model/availability.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
@@ -26,8 +27,7 @@ std::string why_vm_is_not_drilled(const Context& ctx, const Subject& s) {
   if (ctx.cluster.network_maintenance) return "the network is in maintenance, or has just left it";
   if (ctx.cluster.losing_quorum) return losing_quorum_text;
   if (home.maintenance) return home.name + " is in maintenance";
-  if (s.vm->run != RunState::running) return "it is not running";
-  if (s.vm->is_in_rescue()) return "it is in rescue";
+  if (const std::string why = why_vm_is_busy(*s.vm); !why.empty()) return "it is " + why;
   if (std::string why = evacuation_reason(ctx, s, *s.vm); !why.empty())
     return "it is about to move: " + why;
   if (std::string why = outdated_settings(home, s.instance, *s.vm); !why.empty())

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "resources/desired/desired.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/reconciler/backoff.hpp"
 #include "resources/reconciler/standby/takeover.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
@@ -48,8 +49,7 @@ std::uint64_t memory_beside_vms(const Context& ctx, const HostView& host) {
 
 // Returns why the host of a replica cannot boot the instance's standby; empty if it can.
 std::string standby_refusal(Context& ctx, const Subject& s, const HostView& host) {
-  if (host.drain != HostDrain::no) return describe_drain(host);
-  if (host.maintenance) return "is in maintenance";
+  if (std::string why = why_host_is_closed(host); !why.empty()) return why;
   if (host.degraded) return "is degraded";
   if (!pool_rank(s.instance, host)) return "is not in its pool";
   FreeCapacity capacity = capacity_for_local_restart(*ctx.ledger().of(host.id));

@@ -4,6 +4,7 @@
 #include <numeric>
 #include <set>
 
+#include "resources/model/availability.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/outputs.hpp"
@@ -11,8 +12,7 @@
 namespace cierzo::reconciler {
 
 bool is_ready(const Subject& s, std::size_t i) {
-  if (!s.vm || s.vm->run != RunState::running || !has_address(s.instance, *s.vm)) return false;
-  if (s.vm->is_in_rescue()) return false;
+  if (!s.vm || is_vm_busy(*s.vm) || !has_address(s.instance, *s.vm)) return false;
   const RoleType& role = s.role(i);
   const bool configured = s.vm->network_digest == s.wanted.network_digest ||
                           !needs_guest_commands(s.desired, s.instance);

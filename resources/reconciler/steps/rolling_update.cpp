@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/cloud/failing_cloud.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/standby/provisioning.hpp"
@@ -117,8 +118,7 @@ std::string why_update_waits_for(Context& ctx, const Subject& s) {
     return is_new ? "" : "not started yet";
   }
   const Observed& vm = *s.vm;
-  if (vm.run != RunState::running) return "not running";
-  if (vm.is_in_rescue()) return "in rescue";
+  if (std::string why = why_vm_is_busy(vm); !why.empty()) return why;
   // A command may already be stopping the VM, as in an evacuation, before its host reports that.
   if (command && ends_service(command->action.work)) return "stopping";
   if (needs_guest_commands(s.desired, s.instance)) {

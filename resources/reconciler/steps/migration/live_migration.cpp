@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/desired/interfaces.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/reboot.hpp"
@@ -29,20 +30,28 @@ const InstanceRequest* find_migration_request(const Context& ctx, const Subject&
   return ctx.cluster.find_request(s.name, InstanceRequest::Kind::migrate);
 }
 
-// Returns why the VM cannot be live-migrated to any host, or none. The text may be empty.
-std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
-  const Observed& vm = *s.vm;
-  const HostView& home = *ctx.index.host(vm.host);
-  if (vm.is_in_rescue()) return "it is in rescue";
+// Returns why the VM or its host rules out a live migration, or none. The text may be empty.
+std::optional<std::string> why_vm_cannot_migrate(const HostView& home, const Instance& instance,
+                                                 const Observed& vm) {
+  // A VM that is paused for lack of disk space can still leave.
+  if (const std::string why = why_vm_is_busy(vm, true); !why.empty()) return "it is " + why;
   if (!home.supports(Capability::live_migration)) {
     const std::string why = home.why_capability_is_missing(Capability::live_migration);
     return why.empty() ? why : home.name + " does not support it: " + why;
   }
   if (is_taken_down(vm)) return "its services are being stopped";
-  const std::string differs = outdated_settings(home, s.instance, vm);
+  const std::string differs = outdated_settings(home, instance, vm);
   if (!differs.empty()) return "the VM is outdated: " + differs;
-  if (s.instance.access == GuestAccess::ssh)
+  if (instance.access == GuestAccess::ssh)
     return "the VM uses channel: ssh, which ties it to its host";
+  return std::nullopt;
+}
+
+// Returns why the VM is not live-migrated to any host now, or none. The text may be empty.
+std::optional<std::string> migration_obstacle(Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  const HostView& home = *ctx.index.host(vm.host);
+  if (auto why = why_vm_cannot_migrate(home, s.instance, vm)) return why;
   // A VM that has no other way to leave is retried forever, with a growing backoff.
   const Failure& failure = vm.outgoing_migration.failure;
   if (failure.count >= migrations_max && !find_migration_request(ctx, s) &&
@@ -192,10 +201,8 @@ std::string why_migration_is_unwanted(const Context& ctx, const Subject& s, cons
 }  // namespace
 
 bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm) {
-  return home.supports(Capability::live_migration) && !is_taken_down(vm) && !vm.is_in_rescue() &&
-         instance.access != GuestAccess::ssh &&
-         vm.outgoing_migration.failure.count < migrations_max &&
-         outdated_settings(home, instance, vm).empty();
+  return vm.outgoing_migration.failure.count < migrations_max &&
+         !why_vm_cannot_migrate(home, instance, vm);
 }
 
 std::string describe_migration(const Context& ctx, const Subject& s, const MigrateVm& migrate) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/model/availability.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/storage/image_users.hpp"
 #include "resources/storage/promotion.hpp"
@@ -289,7 +290,7 @@ Decision ImageDistribution::ensure_second_copy(const Subject& s, const std::stri
   int best_failures = 0;
   for (const HostView& host : ctx_.cluster.hosts) {
     if (is_receiving(host.id, image)) return Decision::pass();
-    const bool open = !host.is_drained_for(s.instance) && !host.maintenance && !host.degraded;
+    const bool open = !is_host_closed(host, &s.instance) && !host.degraded;
     const bool useful = open && pool_rank(s.instance, host) && could_run_if_empty(host, s.instance);
     if (!useful || host.images.contains(image) || transfers().receiving.contains(host.id)) continue;
     if (!why_image_is_unusable(host, image).empty()) continue;  // A copy never replaces a file.
