@@ -169,6 +169,7 @@ void describe(Table<Observed>& table) {
   table.add("lacks_hardware", &Observed::lacks_hardware);
   table.add("lost_files", &Observed::lost_files);
   table.add("boot", &Observed::boot);
+  table.add("addresses", &Observed::addresses);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

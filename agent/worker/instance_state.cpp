@@ -41,6 +41,24 @@ Failure& script_failure(LocalInstance& local, const RunScript& run) {
   return local.member_scripts[{run.role, run.member}];
 }
 
+// `configured` is the address of the last Configure, if this run of the agent has performed one.
+std::set<std::string> list_addresses(const PolledVm& vm, const std::string& configured) {
+  const VmMetadata& metadata = vm.metadata;
+  std::set<std::string> all;
+  for (const BridgePort& port : vm.ports) all.insert(port.mac);
+  for (const Interface& interface : metadata.interfaces.all) {
+    all.insert(interface.addresses.begin(), interface.addresses.end());
+    all.insert(interface.mac);
+  }
+  if (metadata.port_filter) {
+    all.insert({metadata.port_filter->address, metadata.port_filter->mac});
+  } else {
+    all.insert(configured.empty() ? metadata.address : configured);
+  }
+  all.erase("");
+  return all;
+}
+
 }  // namespace
 
 void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, Time now) {
@@ -275,6 +293,7 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
     if (storage_traits(metadata.disk).replicated)
       seen.primary.since = now - links_since.value_or(now);
     seen.started_with_address = metadata.address;
+    seen.addresses = list_addresses(*vm, address);
     seen.interfaces = vm->interfaces;
     for (ObservedInterface& interface : seen.interfaces)
       interface.claimed = value_or(claimed, interface.mac);

@@ -138,9 +138,9 @@ class Reporter {
     return order;
   }
 
-  // Adds the surplus instances that still have a VM. They do not affect the resource's state.
+  // Adds the surplus instances that still have a VM. The resource is not stopped while there is
+  // one.
   void add_scale_in(const DesiredResource& desired, ResourceStatus& status) {
-    if (desired.resource->ensure != Ensure::running) return;
     for (const auto& [name, surplus] : desired.surplus) {
       const Observed* copy = index_.may_run(name);
       if (!copy || reconciler::is_in_warm_pool(desired, *copy)) continue;
@@ -158,6 +158,10 @@ class Reporter {
       if (row.reason.empty())
         row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, surplus)};
       if (copy->host == HostId{}) add_launch(row);
+      if (status.state == ResourceState::stopped) {
+        status.state = ResourceState::converging;
+        status.reason_code = row.reason.code;
+      }
       status.instances.push_back(std::move(row));
     }
   }

@@ -71,6 +71,10 @@ enum class Mutation {
   rule_35_5_migrate,           // a released VM migrates
   rule_37_2_no_replica,        // a VM on a hung disk is killed although no replica can take over
   rule_37_3_unfenced,          // a replica takes over from a hung disk before its VM is fenced
+  rule_39_1_former_cluster,    // a job goes on after a recovery of the cluster
+  rule_39_2_other_resource,    // a job goes on with a later resource of the same name
+  rule_39_3_unheld,            // a VM starts although a job is about to replace its disks
+  rule_40_shared_address,      // a VM gets an address that another one still uses
   count
 };
 

@@ -185,6 +185,8 @@ struct Observed {
   bool lacks_hardware = false;  // The guest has not accepted the memory or vCPUs that were added.
   LostFiles lost_files{};
   GuestBoot boot{};
+  // The VM's present static IP addresses and its MAC addresses. (rule 40: exclusive addresses)
+  std::set<std::string> addresses{};
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_in_rescue() const { return !spec.rescue_cd.empty(); }

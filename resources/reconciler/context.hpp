@@ -5,6 +5,7 @@
 
 #include "resources/common/text.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/reconciler/address_users.hpp"
 #include "resources/reconciler/boot_slots.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -66,6 +67,7 @@ class Context {
   const MassFailure mass_failure;
   const int lowest_priority;  // Among the desired resources.
   Reservations reservations;
+  AddressUsers address_users{cluster, index};
   Plan plan;  // Steps write every member directly, except `actions`, `blocked` and `requeue_at`.
   std::set<InstanceName> refused_outputs;  // The instances whose outputs are too large to store.
   std::int64_t outputs_growth = 0;         // The bytes that Plan::new_outputs add to the catalog.

@@ -28,6 +28,7 @@
 #include "resources/reconciler/steps/addresses.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/exclusive_addresses.hpp"
 #include "resources/reconciler/steps/fencing.hpp"
 #include "resources/reconciler/steps/garbage_collection.hpp"
 #include "resources/reconciler/steps/guest_boot.hpp"
@@ -205,8 +206,8 @@ constexpr Step step_table[] = {
     {When::settled,
      [](Steps& x, auto& s) { return advance_user_request(x.ctx, x.images, x.migrations, s); }},
     {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
-    {When::absent, with_context<await_address_of_undeclared_vm>},
-    {When::paused, with_context<await_address_of_undeclared_vm>},
+    {When::absent, with_context<await_free_addresses>},
+    {When::paused, with_context<keep_paused_for_address>},
     {When::absent, with_context<inspect_replica>},
     {When::absent, await_boot_dependencies},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
@@ -225,6 +226,7 @@ constexpr Step step_table[] = {
      [](Steps& x, auto& s) { return leave_faulty_network(x.ctx, x.migrations, s); }},
     {When::running_on_host,
      [](Steps& x, auto& s) { return leave_degraded_host(x.ctx, x.migrations, s); }},
+    {When::running_on_host, with_context<give_up_former_address>},
     {When::running, with_context<stop_before_spot_interruption>},
     {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
     {When::running, with_context<return_from_cloud>},
@@ -291,6 +293,7 @@ constexpr Step quarantine_table[] = {
     {When::always, with_context<finish_migration>},
     {When::always, with_context<stop_duplicate>},
     {When::paused, with_context<yield_to_original>},
+    {When::paused, with_context<keep_paused_for_address>},
     {When::paused, with_context<resume_vm>},
     {When::always, with_context<stop_before_power_off>},
 };
@@ -303,7 +306,7 @@ constexpr Step lost_disk_table[] = {
     {When::always, with_context<finish_migration>},
     {When::always, with_context<stop_duplicate>},
     {When::paused, with_context<yield_to_original>},
-    {When::paused, with_context<await_address_of_undeclared_vm>},
+    {When::paused, with_context<keep_paused_for_address>},
     {When::paused, with_context<resume_vm>},
     {When::answering, with_context<configure_network>},
     {When::answering, with_context<set_health_checks>},

@@ -294,6 +294,19 @@ std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
          "); see: agentctl plan";
 }
 
+std::string describe_leftover_vms(const std::vector<Observed>& on_host,
+                                  const std::set<InstanceName>& declared,
+                                  const std::set<Kept>& kept) {
+  std::vector<std::string> names;
+  for (const Observed& vm : on_host) {
+    if (vm.presence != Presence::absent && vm.run != RunState::paused &&
+        !declared.contains(vm.name) && !std::ranges::contains(kept, vm.name, &Kept::instance))
+      names.push_back(vm.name.value);
+  }
+  if (names.empty()) return {};
+  return "it still runs VMs that are no longer declared (" + manifests::join(names, ", ") + ")";
+}
+
 std::string describe_unknown_disks(HostId host, const std::set<Kept>& all,
                                    std::vector<std::string> files) {
   for (const Kept& kept : all) {

@@ -47,6 +47,11 @@ void add_links(std::vector<api::HostRow>& rows, const HostLinks& links,
 // Describes the undeclared VMs that the host keeps after a recovery. May be empty.
 // (rule 22: bootstrap and recovery)
 [[nodiscard]] std::string describe_kept_vms(HostId host, const std::set<Kept>& all);
+// Names the other VMs of the host that no resource declares any more, and that have yet to stop.
+// `declared` has the names of all instances, including the surplus ones.
+[[nodiscard]] std::string describe_leftover_vms(const std::vector<Observed>& on_host,
+                                                const std::set<InstanceName>& declared,
+                                                const std::set<Kept>& kept);
 [[nodiscard]] std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                                           const std::vector<HostFacts>& hosts);
 

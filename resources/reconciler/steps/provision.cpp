@@ -3,6 +3,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/guest/hotplug.hpp"
 #include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/exclusive_addresses.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
 #include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/stop.hpp"
@@ -159,6 +160,7 @@ Decision configure_network(Context& ctx, const Subject& s) {
                          : "its address " + s.instance.address + " needs a restart");
   }
   if (const Decision decision = await_released_addresses(ctx, s.instance)) return decision;
+  if (const Decision decision = await_free_addresses(ctx, s)) return decision;
   const char* what = mounted_volumes(s.instance.volumes).empty()
                          ? "guest network setup"
                          : "setup of the guest's volumes and network";

@@ -11,16 +11,6 @@ bool can_never_fail_over(const Instance& instance) {
   return instance.stateful && instance.disk == Disk::local && instance.external_disks.empty();
 }
 
-std::set<std::string> addresses_to_reserve(const Instance& instance) {
-  std::set<std::string> all;
-  for (const Interface& interface : interfaces_of(instance)) {
-    all.insert(interface.addresses.begin(), interface.addresses.end());
-    all.insert(interface.mac);
-  }
-  all.erase("");
-  return all;
-}
-
 // The record is made from the declaration, so a VM that is behind it must stay guarded.
 bool has_declared_addresses(const Subject& s) {
   const Observed& vm = *s.vm;
@@ -72,7 +62,7 @@ class ReleasePlanner {
   void release(const Subject& s) {
     if (!is_eligible(s)) return;
     const Observed& vm = *s.vm;
-    ReleaseRecord record{s.name, vm.host, addresses_to_reserve(s.instance)};
+    ReleaseRecord record{s.name, vm.host, declared_addresses(s.instance)};
     const ReleaseRecord* stored = find_value(ctx_.cluster.releases, s.name);
     const bool runs = vm.run == RunState::running && s.ensure == Ensure::running;
     if (stored ? *stored == record : has(ctx_.cluster.mutations, Mutation::rule_35_1_unrecorded)) {
@@ -139,7 +129,7 @@ bool may_be_released(const Context& ctx, const Observed& vm) {
 Decision await_released_addresses(Context& ctx, const Instance& instance) {
   if (ctx.cluster.releases.empty() || has(ctx.cluster.mutations, Mutation::rule_35_4_reuse_address))
     return Decision::pass();
-  const std::set<std::string> addresses = addresses_to_reserve(instance);
+  const std::set<std::string> addresses = declared_addresses(instance);
   if (const ReleaseRecord* own = find_value(ctx.cluster.releases, instance.name)) {
     if (own->addresses == addresses) return Decision::pass();
     return ctx.wait(instance.name, ReasonCode::action_in_progress,
@@ -157,20 +147,6 @@ Decision await_released_addresses(Context& ctx, const Instance& instance) {
         instance.name, ReasonCode::host_unreachable,
         text + ". Bring that host back, or power it off and run: agentctl host confirm-lost " +
             host.name);
-  }
-  return Decision::pass();
-}
-
-Decision await_address_of_undeclared_vm(Context& ctx, const Subject& s) {
-  const std::string& address = s.instance.address;
-  for (const Kept& kept : ctx.plan.kept) {
-    const Observed* vm = ctx.index.may_run(kept.instance);
-    if (!vm || vm->run != RunState::running || address.empty() ||
-        vm->started_with_address != address)
-      continue;
-    return ctx.block(s.name, ReasonCode::kept_after_recovery,
-                     kept.instance.value + " from before the recovery uses the address " + address +
-                         ". Choose another one, or run: agentctl delete " + vm->resource.value);
   }
   return Decision::pass();
 }

@@ -19,8 +19,4 @@ void plan_releases(Context& ctx);
 // also waits while its own release record lists other addresses than the declared ones.
 Decision await_released_addresses(Context& ctx, const Instance& instance);
 
-// Blocks the instance while an undeclared VM from before `cluster recover` runs with its main
-// address. That VM may never have been fenced.
-Decision await_address_of_undeclared_vm(Context& ctx, const Subject& s);
-
 }  // namespace cierzo::reconciler

@@ -71,7 +71,11 @@ inline constexpr std::array<const char*, static_cast<std::size_t>(Mutation::coun
      "35-4",
      "35-5",
      "37-2",
-     "37-3"};
+     "37-3",
+     "39-1",
+     "39-2",
+     "39-3",
+     "40"};
 
 inline std::vector<Mutation> all_mutations() {
   std::vector<Mutation> all;

@@ -48,7 +48,8 @@ TEST(DirectedSchedules, CoverEveryMutation) {
   const auto on_clusters = std::count_if(all.begin(), all.end(), [](Mutation mutation) {
     const std::string rule = election::to_string(mutation);
     return rule.starts_with("22-") || rule.starts_with("25-") || rule.starts_with("29-") ||
-           rule.starts_with("35-") || rule.starts_with("37-") || rule == "10-late" || rule == "16";
+           rule.starts_with("35-") || rule.starts_with("37-") || rule.starts_with("39-") ||
+           rule == "40" || rule == "10-late" || rule == "16";
   });
   EXPECT_EQ(directed_schedules().size() + static_cast<std::size_t>(on_clusters), all.size());
 }
