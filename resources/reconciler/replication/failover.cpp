@@ -140,8 +140,10 @@ bool must_cancel_promotion(const Context& ctx, const Subject& s) {
   };
   const bool can_return = std::ranges::any_of(s.copies.live, on_primary) ||
                           std::ranges::any_of(s.copies.disks, on_primary);
-  if (host->state == HostState::lost) return can_return;
-  if (!promotion_keeps_failing(ctx.cluster, record)) return false;
+  const bool is_lost = host->state == HostState::lost;
+  if (!is_lost && !promotion_keeps_failing(ctx.cluster, record)) return false;
+  if (!record.restore.empty()) return true;  // A user wants another disk than either copy.
+  if (is_lost) return can_return;
   // A replica that is no longer listed may only have been moved, and must not yield to such a disk.
   const auto is_unfit = [&](const Observed* seen) {
     return seen->host == record.host && seen->disk_unfit;
