@@ -250,6 +250,7 @@ struct Recovery {
   std::string cluster;          // The new, random cluster ID.
   std::vector<Member> members;  // Node::members(), perhaps with new addresses.
   std::set<HostId> lost;  // The hosts that the administrator confirms as gone or without state.
+  std::vector<CatalogChange> changes{};  // They are stored in the same write as the recovery.
 };
 
 enum class RecoveryRefusal {

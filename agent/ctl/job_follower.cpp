@@ -14,7 +14,8 @@ namespace {
 constexpr auto job_progress_interval = std::chrono::seconds(10);  // Without a terminal.
 
 bool is_over(const api::JobRow& job) {
-  return job.state() == api::JobState::succeeded || job.state() == api::JobState::failed;
+  return job.state() == api::JobState::succeeded || job.state() == api::JobState::failed ||
+         job.state() == api::JobState::canceled;
 }
 
 void await_instance_health(Context& context, Duration limit, const api::JobRow& job) {
@@ -204,7 +205,7 @@ api::JobRow cancel_job(Context& context, const std::string& id) {
   job.set_output_end(0x1p53);  // The job's output is not printed.
   job = JobFollower(context, job).await_end();
   job.clear_output_end();
-  if (job.state() == api::JobState::failed) return job;
+  if (job.state() != api::JobState::succeeded) return job;
   throw Refusal{exit_failed, "job " + id + " ended before it could be canceled: " + job.message()};
 }
 

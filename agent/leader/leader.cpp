@@ -76,12 +76,13 @@ Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& 
     return is_active() && knows_time() && !is_in_safe_mode() && !planned_in_safe_mode_ &&
            cluster_.now != Time{} && !is_suspended(entry_of(*jobs_));
   };
-  jobs_ = add_optional("jobs",
-                       std::make_unique<JobCoordinator>(JobDependencies{
-                           deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer,
-                           desired_, config_.cluster_id, may_run_jobs, [this] { return cluster(); },
-                           [this] { return wall_seconds(); }, random_id, &deps_.election}),
-                       InSafeMode::skipped, find_resources_held_by_jobs);
+  jobs_ = add_optional(
+      "jobs",
+      std::make_unique<JobCoordinator>(JobDependencies{
+          deps_.executor, deps_.peers, deps_.catalog, deps_.events, deps_.observer, desired_,
+          config_.cluster_id, may_run_jobs, [this] { return cluster(); },
+          [this] { return wall_seconds(); }, random_id, &deps_.election, config_.mutations}),
+      InSafeMode::skipped, find_resources_held_by_jobs);
 }
 
 void Leader::expand_resources(const std::string& crashed, const election::Catalog& catalog,

@@ -26,7 +26,7 @@ inline constexpr std::uint32_t wire_version = 27;
 
 // The format levels of this release (rule 38: format levels). Only the pretended release of
 // tests/upgrade changes them, before main().
-inline election::FormatLevels supported_format_levels{1, 1};
+inline election::FormatLevels supported_format_levels{1, 2};
 
 // A message with more fields is rejected before parsing. An empty field has two bytes on the wire
 // but hundreds in memory. A full catalog (catalog_bytes_max) has 450,000 fields.

@@ -86,7 +86,7 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   const Term term{++highest_term_counter, config.self};
   // A promise above last_led disables the exception of rule 15 (inherited host leases).
   promise_term(term);
-  CatalogDelta delta{false, catalog.stamp, {term, 0}, {}};
+  CatalogDelta delta{false, catalog.stamp, {term, 0}, recovery.changes};
   std::vector<Member> all = recovery.members;
   for (Member& member : all) {
     member.voter = member.id == config.self;

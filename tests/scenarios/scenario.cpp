@@ -349,8 +349,11 @@ std::string Scenario::begin(const test::Command& command) {
   ClusterOptions options = options_of(command);
   options.on_event = [this](Time now, const Event& event) { log_event(now, event); };
   options.clock_error = [this](HostId id) { return clock_errors_[id]; };
-  options.format_levels = [this](HostId id) {
-    return releases_.try_emplace(id, supported_format_levels).first->second;
+  election::FormatLevels first = supported_format_levels;
+  first.highest =
+      static_cast<std::uint32_t>(number(command, "level", std::to_string(first.highest)));
+  options.format_levels = [this, first](HostId id) {
+    return releases_.try_emplace(id, first).first->second;
   };
   options.scaling_program = [this](const std::string& json) {
     program_input_ = json;

@@ -55,7 +55,8 @@ int run_disk_scrub(Context& context, const ScrubOptions& options) {
     }
     job = JobFollower(context, job, options.timeout).await_end();
     print_warnings(context, job.warnings());
-    has_failed = has_failed || job.state() == api::JobState::failed;
+    has_failed = has_failed || job.state() == api::JobState::failed ||
+                 job.state() == api::JobState::canceled;
     text += job.subject() + (job.has_scrub() ? ": " : ": the scrub did not finish: ") +
             job.message() + prefixed("\n  ", job.hint()) + "\n";
   }

@@ -258,6 +258,7 @@ std::string show_recovery(const api::RecoverView& view) {
   for (const std::string& name : view.others()) {
     out += name + ": rejoins when it is reachable; its VMs are not touched until then\n";
   }
+  for (const std::string& work : view.ended()) out += "this ends " + work + "\n";
   return out + "do not recover on " + view.host() +
          " if the cluster has hosts that are not listed here\n";
 }

@@ -7,7 +7,6 @@
 #include "resources/model/availability.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
-#include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/volume_changes.hpp"
 #include "resources/scheduler/placement.hpp"
@@ -271,18 +270,6 @@ Assignment assign_extraction(const StateIndex& index, const jobs::Job& job) {
 
 }  // namespace
 
-std::string why_unusable(const std::set<ResourceName>& unreadable, const std::string& name) {
-  return unreadable.contains({name}) ? name + " is quarantined or unreadable" : "";
-}
-
-const DesiredResource* find_declared(const ClusterState& cluster, const std::string& name) {
-  for (const DesiredResource& desired : cluster.desired) {
-    if (desired.resource->name.value == name && desired.resource->ensure != Ensure::absent)
-      return &desired;
-  }
-  return nullptr;
-}
-
 Assignment locate_disks(const ClusterState& cluster, const StateIndex& index,
                         const DesiredResource& desired, const Instance& instance,
                         std::optional<Duration> backup_waited) {
@@ -407,82 +394,6 @@ bool empties_backed_up_disk(const ClusterState& cluster, const Action& action) {
   if (start == nullptr || !start->new_disk) return false;
   const DesiredResource* desired = find_declared(cluster, start->instance.resource.value);
   return desired && is_backed_up(start->instance, covered_roles(*desired));
-}
-
-bool jobs_conflict(const jobs::Job& job, const jobs::Job& other) {
-  const auto either_is = [&](jobs::Kind kind) {
-    return job.kind() == kind || other.kind() == kind;
-  };
-  // Pruning locks the repository. Two verifications would count on the same free memory.
-  if (either_is(jobs::PRUNE)) return job.backup().repository() == other.backup().repository();
-  if (either_is(jobs::EXTRACT)) return false;
-  if (either_is(jobs::VERIFY)) return job.kind() == other.kind();
-  return job.resource() == other.resource();
-}
-
-Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job) {
-  const StateIndex index(cluster);
-  const DesiredResource* desired = find_declared(cluster, job.resource());
-  if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
-    return {{}, why};
-  Switchover switchover;
-  for (const backup::Part& part : job.parts()) {
-    const Instance* instance = desired ? find_instance(*desired, part.instance()) : nullptr;
-    const HostView* host = index.host({part.host()});
-    if (instance == nullptr) return {{}, part.instance() + " is no longer declared"};
-    const RetainedDisk* disk = find_retained(host, part.disk_id());
-    if (disk == nullptr || !StateIndex::answers(*host))
-      return {{}, index.host_name({part.host()}) + " has not reported the fetched disk"};
-    DiskDecision decision{DiskDecision::Outcome::changed, {}};
-    if (storage_traits(instance->disk).managed) {
-      decision = request_restore(cluster, instance->name, part.disk_id());
-    } else {
-      decision.record = DiskRecords(cluster, index).edit(*instance);
-      decision.record.restore = part.disk_id();
-      decision.record.restore_host = host->id;
-    }
-    if (decision.outcome != DiskDecision::Outcome::changed)
-      return {{}, decision.text + (decision.next.empty() ? "" : "; " + decision.next)};
-    switchover.records.push_back(decision.record);
-  }
-  return switchover;
-}
-
-// The planner clears a restore from the disk record when it is done, and when it is canceled. Only
-// in the second case is the disk still retained.
-Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job) {
-  const StateIndex index(cluster);
-  if (std::string why = why_unusable(cluster.unreadable, job.resource()); !why.empty())
-    return wait_for(why);
-  const DesiredResource* desired = find_declared(cluster, job.resource());
-  if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  for (const backup::Part& part : job.parts()) {
-    const auto record = cluster.disk_records.find({part.instance()});
-    if (record != cluster.disk_records.end() && record->second.restore == part.disk_id())
-      return wait_for("switching " + part.instance() + " to the restored disks");
-  }
-  for (const backup::Part& part : job.parts()) {
-    const HostView* host = index.host({part.host()});
-    const std::string name = index.host_name({part.host()});
-    if (host == nullptr || host->state == HostState::lost)
-      return give_up(name + " was lost while " + part.instance() + " was switched to its disks");
-    if (!StateIndex::answers(*host)) return wait_for(name + " is not responding");
-    // A host does not list the disks of an unavailable class, so their absence proves nothing.
-    if (const Instance* instance = find_instance(*desired, part.instance())) {
-      const std::string problem = host->capacity.space_of(instance->storage_class).problem;
-      if (!problem.empty()) {
-        return give_up(part.instance() + " may still have its former disks, because their " +
-                       "storage on " + name + " is unavailable: " + problem);
-      }
-    }
-    if (find_retained(host, part.disk_id()) == nullptr) continue;
-    const Failure* failure =
-        cluster.failure_of({part.instance()}, host->id, RestoreDisk{part.disk_id(), {}});
-    return give_up(part.instance() +
-                   " could not be switched to the restored disks, and keeps its own" +
-                   (failure ? ": " + failure->error : ""));
-  }
-  return {};
 }
 
 }  // namespace cierzo

@@ -5,28 +5,10 @@
 #include <vector>
 
 #include "agent/cluster/backup_records.hpp"
+#include "agent/leader/jobs/assignment.hpp"
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
-
-// The result of choosing hosts for a job: either its parts, or the reason why it cannot proceed.
-// Snapshots, clones and rehearsals use it too, and the check_*() functions return it without parts.
-struct Assignment {
-  std::vector<backup::Part> parts{};  // Each part is the work of one task on one host.
-  std::string wait_reason{};          // Why the job cannot begin; empty if it can.
-  bool permanent = false;             // Waiting will not help, so the job fails with `wait_reason`.
-  std::vector<std::string> warnings{};
-};
-
-// Returns an error if the resource is in `unreadable`, which means that it is quarantined or cannot
-// be decoded. Otherwise returns an empty string.
-[[nodiscard]] std::string why_unusable(const std::set<ResourceName>& unreadable,
-                                       const std::string& name);
-
-// Returns the resource of this name, or null if it is not declared, is being deleted, is
-// quarantined or is unreadable.
-[[nodiscard]] const DesiredResource* find_declared(const ClusterState& cluster,
-                                                   const std::string& name);
 
 // Returns the hosts that can run a task. Those that are drained or in maintenance come last.
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
@@ -63,21 +45,5 @@ struct Assignment {
 // True when the action gives a backed-up instance an empty disk, as a stateless one gets in a
 // failover.
 [[nodiscard]] bool empties_backed_up_disk(const ClusterState& cluster, const Action& action);
-
-// True if two jobs of the BackupCoordinator must not run at the same time. For other kinds of jobs,
-// see excludes_each_other().
-[[nodiscard]] bool jobs_conflict(const jobs::Job& job, const jobs::Job& other);
-
-// The step of a restore that puts the fetched disks into use.
-struct Switchover {
-  std::vector<DiskRecord> records{};  // The disk records to store, which order the switch.
-  std::string wait_reason{};
-};
-// Returns the disk records that make the planner switch the job's instances to the fetched disks,
-// or else a reason to wait.
-[[nodiscard]] Switchover plan_switchover(const ClusterState& cluster, const jobs::Job& job);
-// Checks the progress of the switchover. The wait reason is empty once it is complete, and is
-// `permanent` if it has failed.
-[[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job);
 
 }  // namespace cierzo

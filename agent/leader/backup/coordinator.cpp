@@ -4,14 +4,14 @@
 #include <cstdlib>
 #include <iterator>
 
-#include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/assignment.hpp"
+#include "agent/leader/jobs/claims.hpp"
+#include "agent/leader/jobs/conflicts.hpp"
+#include "agent/leader/jobs/switchover.hpp"
 #include "agent/leader/local_time.hpp"
 #include "agent/leader/selftest/jobs.hpp"
-#include "agent/leader/snapshots/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
-#include "agent/runtime/clock.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
@@ -40,10 +40,6 @@ std::string seat_of_part(const Desired& desired, const jobs::Job& job, int part)
   const DesiredResource* lab = desired.find({job.resource()});
   const Instance* instance = lab ? find_instance(*lab, job.parts(part).instance()) : nullptr;
   return instance ? instance->seat : "";
-}
-
-bool is_in_progress(const jobs::Job& job) {
-  return job.state() == jobs::RUNNING || job.state() == jobs::SWITCHING;
 }
 
 // "backup 3fa9c1d2 of shop", "verification of backup 3fa9c1d2 of shop"
@@ -184,6 +180,11 @@ void note_clock_jump(std::int64_t seconds, backup::History& history) {
   history.set_clock_epoch(history.clock_epoch() + 1);
 }
 
+// Returns what the history of a resource says about a stop or a start by a restore.
+std::string describe_cause(const jobs::Job& job) {
+  return "for the restore from backup " + job.backup().id();
+}
+
 bool has_open_job(const JobRound& round, const std::string& resource, jobs::Kind kind) {
   return std::ranges::any_of(round.jobs, [&](const auto& entry) {
     const jobs::Job& job = entry.second;
@@ -195,7 +196,11 @@ bool has_open_job(const JobRound& round, const std::string& resource, jobs::Kind
 
 void BackupCoordinator::announce_end(const jobs::Job& job) const {
   // A mistyped path of an extraction is no reason for an alarm, and a self-test has its own report.
-  if (job.kind() == jobs::EXTRACT || jobs_.selftests().has_marker(job.resource()))
+  // Neither is a job that a user has ended, by canceling it or by deleting its resource.
+  const bool lost_resource =
+      job_does(job, Use::needs_resource) && !find_claimed({}, job.resource(), deps_.desired);
+  if (job.kind() == jobs::EXTRACT || jobs_.selftests().has_marker(job.resource()) ||
+      was_canceled(job) || lost_resource)
     return deps_.events.add("job", job.resource(), job.message());
   const bool failed = job.state() == jobs::FAILED;
   deps_.events.add(failed ? "backup-failed" : "backup", job.resource(), job.message());
@@ -211,22 +216,11 @@ void BackupCoordinator::describe(const jobs::Job& job, api::JobRow& row) const {
   row.set_read_bytes(api::to_number(job.backup().read_bytes()));
 }
 
-void BackupCoordinator::fill_cluster_state(ClusterState& cluster) const {
-  for (const auto& [id, job] : jobs_.records()) {
-    if (job.kind() == jobs::BACKUP && job.state() == jobs::RUNNING)
-      cluster.jobs.backing_up.insert({job.resource()});
-  }
-}
-
 void BackupCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = read_backup_records(catalog);
   std::vector<std::string> former = election::former_clusters(catalog);
   std::erase(former, election::unknown_cluster);
   original_id_ = former.empty() ? "" : former.front();
-  const bool restores = std::ranges::any_of(jobs_.records(), [](const auto& entry) {
-    return entry.second.kind() == jobs::RESTORE && !has_ended(entry.second.state());
-  });
-  catalog_ = restores ? catalog : election::Catalog{};
   for (const auto& [instance, record] : deps_.desired.disk_records()) {
     if (record.abandoned && records_.histories.contains(record.resource.value))
       lineages_to_end_.insert(record.resource.value);
@@ -251,7 +245,7 @@ void BackupCoordinator::after_plan(const ClusterState& cluster, const Plan& plan
   const bool has_more = !std::ranges::includes(without_capacity_, without_capacity);
   without_capacity_ = std::move(without_capacity);
   for (const auto& [id, job] : jobs_.records()) {
-    if (has_more && job.state() == jobs::RUNNING && boots_test_vms(job))
+    if (has_more && job.state() == jobs::RUNNING && job_does(job, Use::boots_test_vms))
       jobs_.cancel(job, "it was canceled because a VM needs the memory");
   }
 }
@@ -314,7 +308,23 @@ void BackupCoordinator::begin_round(JobRound& round) {
 void BackupCoordinator::advance(JobRound& round, jobs::Job job) {
   if (job.state() == jobs::WAITING) return assign_hosts(round, std::move(job));
   if (job.state() == jobs::RUNNING) return poll_tasks(round, std::move(job));
-  await_switch(round, std::move(job));
+  await_switch(round, std::move(job), {});
+}
+
+void BackupCoordinator::abort(JobRound& round, jobs::Job job, const std::string& error) {
+  if (job.state() == jobs::SWITCHING && round.resource_of(job) != nullptr) {
+    for (const DiskRecord& record : withdraw_switchover(round.cluster(), job)) round.store(record);
+    return await_switch(round, std::move(job), error);
+  }
+  const bool has_tasks = job.state() == jobs::RUNNING;
+  if (has_tasks) jobs_.cancel_tasks(job);
+  const bool was_fetching = has_tasks && job.kind() == jobs::RESTORE;
+  finish_job(round, std::move(job), error + (was_fetching ? ". No disk was replaced" : ""));
+}
+
+std::string BackupCoordinator::describe_failure(const jobs::Job& job,
+                                                const std::string& error) const {
+  return describe_job(job) + (job.canceled().empty() ? " failed: " : " has ended: ") + error;
 }
 
 void BackupCoordinator::end_round(JobRound& round) {
@@ -414,26 +424,15 @@ void BackupCoordinator::create_due_jobs(JobRound& round) {
 
 void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   JobCoordinator::TransientState& transient = jobs_.transient_state(job);
-  if (const std::string reason = jobs_.cancel_reason(job); !reason.empty())
-    return finish_job(round, job, reason);
   if (!edited_.repositories.contains(job.backup().repository()))
     return finish_job(round, job, "repository " + job.backup().repository() + " was removed");
-  std::ptrdiff_t backups = 0;
-  for (const auto& [id, other] : round.jobs) {
-    if (excludes_each_other(job, other) &&
-        (is_in_progress(other) || other.state() == jobs::DELETING)) {
-      transient = {"waiting for job " + id};
-      return;
-    }
-    if (!other.has_backup()) continue;
-    // Pruning must not remove the backup that a waiting job is about to read.
-    const bool reads_later = other.state() == jobs::WAITING && job.kind() == jobs::PRUNE &&
-                             other.kind() == jobs::RESTORE;
-    if (!is_in_progress(other) && !reads_later) continue;
-    if (other.kind() == job.kind() && (job.kind() == jobs::BACKUP || job.kind() == jobs::EXTRACT))
-      ++backups;
-    if (!jobs_conflict(job, other) && backups < running_backups_max) continue;
-    transient = {"waiting for the " + describe_job(other)};
+  const auto runs_alike = [&](const auto& entry) {
+    return entry.second.kind() == job.kind() && entry.second.state() == jobs::RUNNING;
+  };
+  if ((job.kind() == jobs::BACKUP || job.kind() == jobs::EXTRACT) &&
+      std::ranges::count_if(round.jobs, runs_alike) >= running_backups_max) {
+    transient = {"waiting for the " +
+                 describe_job(std::ranges::find_if(round.jobs, runs_alike)->second)};
     return;
   }
   const Time now = deps_.executor.now();
@@ -444,13 +443,8 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   // Only a restore places VMs.
   const std::optional<Assignment> assigned =
       job.kind() == jobs::RESTORE ? round.compute(job, assign) : assign(round.cluster());
-  if (!assigned) return;
+  if (!assigned || wait_or_abort(round, job, *assigned, job_begin_limit)) return;
   const Assignment& assignment = *assigned;
-  if (!assignment.wait_reason.empty()) {
-    if (assignment.permanent || jobs_.record_wait(job, assignment.wait_reason, job_begin_limit))
-      finish_job(round, job, assignment.wait_reason);
-    return;
-  }
   transient = {};
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
   job.mutable_warnings()->Assign(assignment.warnings.begin(), assignment.warnings.end());
@@ -469,121 +463,94 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
 }
 
 void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
-  jobs::BackupJob& details = *job.mutable_backup();
-  std::string error = jobs_.cancel_reason(job);
-  bool all_done = true;
-  jobs::Status result;
-  std::set<std::string> running_seats;
   // Running tasks go on. A new one would lack the declaration, which only an extraction can spare.
   const std::string unusable =
       job.kind() == jobs::EXTRACT ? "" : why_unusable(deps_.desired.unreadable(), job.resource());
-  for (int i = 0; i < job.parts_size() && error.empty(); ++i) {
-    const HostId host{job.parts(i).host()};
-    const std::string seat = seat_of_part(deps_.desired, job, i);
-    const bool may_start = running_seats.contains(seat) || running_seats.size() < running_seats_max;
-    // The other tasks are polled too, because an earlier leader may have started them.
-    std::function<jobs::Task()> make_task;
-    if (may_start && unusable.empty())
-      make_task = [&] { return make_task_for_part(round, job, i); };
-    result = jobs_.start_or_poll_task(
-        task_id(job, i), host, make_task,
-        job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0);
-    if (jobs_.is_unknown_to_host(task_id(job, i))) error = unusable;
-    if (may_start && !has_ended(result.state())) running_seats.insert(seat);
-    details.set_unfrozen(details.unfrozen() || result.unfrozen());
-    all_done = all_done && result.state() == jobs::SUCCEEDED;
-    details.set_added_bytes(details.added_bytes() + result.added_bytes());
-    details.set_read_bytes(details.read_bytes() + result.read_bytes());
-    job.mutable_warnings()->MergeFrom(result.warnings());
-    for (const std::string& note : result.notes()) {
+  const auto may_start = [&](int part, std::span<const int> unfinished) {
+    std::set<std::string> seats{seat_of_part(deps_.desired, job, part)};
+    for (const int other : unfinished) seats.insert(seat_of_part(deps_.desired, job, other));
+    return unusable.empty() && seats.size() <= running_seats_max;
+  };
+  const auto free_memory_kib = [&](HostId host) {
+    return job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0;
+  };
+  PolledParts polled = round.poll_parts(
+      job,
+      {[&](int part) { return make_task_for_part(round, job, part); }, may_start, free_memory_kib});
+  for (int part = 0; part < job.parts_size() && polled.error.empty(); ++part) {
+    if (jobs_.is_unknown_to_host(task_id(job, part))) polled.error = unusable;
+  }
+  if (polled.error.empty() && !polled.all_succeeded) return;
+  jobs::BackupJob& details = *job.mutable_backup();
+  for (const jobs::Status& status : polled.statuses) {
+    details.set_unfrozen(details.unfrozen() || status.unfrozen());
+    details.set_added_bytes(details.added_bytes() + status.added_bytes());
+    details.set_read_bytes(details.read_bytes() + status.read_bytes());
+    for (const std::string& note : status.notes()) {
       if (job.output().end() < job_notes_max) append_line(*job.mutable_output(), note);
     }
-    if (result.state() == jobs::FAILED)
-      error = "on " + StateIndex(round.cluster()).host_name(host) + ": " + result.message();
   }
-  if (error.empty() && !all_done) return;
+  job.mutable_warnings()->Add(polled.warnings.begin(), polled.warnings.end());
+  if (job.kind() == jobs::RESTORE)
+    return polled.error.empty() ? switch_disks(round, std::move(job))
+                                : abort(round, job, polled.error);
+  // The kinds whose result lists backups have one part.
+  const jobs::Status result = polled.statuses.empty() ? jobs::Status() : polled.statuses.back();
   if ((job.kind() == jobs::VERIFY || job.kind() == jobs::EXTRACT) && !result.backups().empty())
     details.set_id(result.backups(0).id());
-  if (error.empty() && job.kind() == jobs::RESTORE) return switch_disks(round, std::move(job));
-  if (!error.empty()) jobs_.cancel_tasks(job);
-  if (!error.empty() && job.kind() == jobs::RESTORE) error += ". No disk was replaced";
-  finish_job(round, std::move(job), error, result);
+  if (!polled.error.empty()) jobs_.cancel_tasks(job);
+  finish_job(round, std::move(job), polled.error, result);
 }
 
 // Several instances are switched while all are stopped, so that none sees another's newer data.
 void BackupCoordinator::switch_disks(JobRound& round, jobs::Job job) {
   const std::optional<Switchover> switchover =
       round.compute(job, [job](const ClusterState& then) { return plan_switchover(then, job); });
-  if (!switchover) return;
-  if (!switchover->wait_reason.empty()) {
-    if (jobs_.record_wait(job, switchover->wait_reason, switchover_begin_limit))
-      finish_job(round, job, switchover->wait_reason + ". No disk was replaced");
+  if (!switchover ||
+      wait_or_abort(round, job, {.wait_reason = switchover->wait_reason}, switchover_begin_limit) ||
+      round.has_revision())
     return;
-  }
-  if (round.has_revision()) return;
   const DesiredResource& desired = *find_declared(round.cluster(), job.resource());
   const bool stops_all = job.parts_size() > 1 && desired.resource->ensure == Ensure::running;
   if (stops_all && !reconciler::find_vms_with_only_copy(round.cluster(), desired).empty()) {
-    return finish_job(round, job,
-                      "a VM of " + job.resource() +
-                          " may have the only copy of a missing disk; see: agentctl status. No "
-                          "disk was replaced");
+    return abort(round, job,
+                 "a VM of " + job.resource() +
+                     " may have the only copy of a missing disk; see: agentctl status");
   }
-  for (const DiskRecord& record : switchover->records) {
-    const election::CatalogChange change = store_disk_record(record);
-    round.changes[change.key] = change.value;
-  }
+  for (const DiskRecord& record : switchover->records) round.store(record);
   if (stops_all) {
-    set_ensure(round, job, Ensure::stopped);
+    round.set_ensure(job, Ensure::stopped, describe_cause(job));
     job.mutable_backup()->set_start(true);
     job.mutable_backup()->set_was_running(true);
   }
-  job.set_state(jobs::SWITCHING);
-  round.put(job);
+  enter_state(round, job, jobs::SWITCHING);
 }
 
-void BackupCoordinator::await_switch(JobRound& round, jobs::Job job) {
-  const Assignment open = check_switchover(round.cluster(), job);
+void BackupCoordinator::await_switch(JobRound& round, jobs::Job job, const std::string& canceled) {
+  const Assignment open = check_switchover(round.cluster(), job, !canceled.empty());
   jobs_.transient_state(job).note = open.wait_reason;
-  if (open.permanent && !job.backup().was_running()) {
-    return finish_job(
-        round, job,
-        open.wait_reason + (job.backup().start() ? ". The resource stays stopped" : ""));
+  if (!open.permanent && !open.wait_reason.empty()) return;
+  const jobs::BackupJob& details = job.backup();
+  // A failed restore must not leave a service down that it found running.
+  const bool starts = open.permanent ? details.was_running() : details.start();
+  if (starts && round.resource_of(job) != nullptr) {
+    if (!may_start_resource(round, job)) return;
+    round.set_ensure(job, Ensure::running, describe_cause(job));
   }
-  if (round.has_revision()) return;
-  if (open.permanent) {  // A failed restore must not leave a service down that it found running.
-    const DesiredResource* desired = find_declared(round.cluster(), job.resource());
-    if (desired == nullptr) return finish_job(round, job, open.wait_reason);
-    set_ensure(round, job, Ensure::running);
-    return finish_job(round, job,
-                      open.wait_reason +
-                          ". The resource starts again, and only some of its VMs may have the "
-                          "restored data. Run the restore again");
-  }
-  if (!open.wait_reason.empty()) return;
-  if (job.backup().start()) set_ensure(round, job, Ensure::running);
-  finish_job(round, std::move(job), "");
-}
-
-void BackupCoordinator::set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const {
-  Resource resource = *find_declared(round.cluster(), job.resource())->resource;
-  if (std::exchange(resource.ensure, ensure) == ensure) return;
-  const bool starts = ensure == Ensure::running;
-  const Revision revision{0,
-                          wall_clock(),
-                          job.user(),
-                          starts ? "started" : "stopped",
-                          {"for the restore from backup " + job.backup().id()},
-                          std::move(resource)};
-  for (const auto& change : revise(catalog_, {revision})) round.changes[change.key] = change.value;
+  if (!open.permanent) return finish_job(round, std::move(job), "");
+  const char* remark = starts ? ". The resource starts again, and only some of its VMs may "
+                                "have the restored data. Run the restore again"
+                       : details.start() ? ". The resource stays stopped"
+                                         : "";
+  finish_job(round, job, (canceled.empty() ? "" : canceled + "; ") + open.wait_reason + remark);
 }
 
 void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::string& error,
                                    const jobs::Status& result) {
   job.set_state(error.empty() ? jobs::SUCCEEDED : jobs::FAILED);
-  job.set_message(error.empty() ? describe_success(job, result)
-                                : describe_job(job) + " failed: " + error);
-  const DesiredResource* desired = find_declared(round.cluster(), job.resource());
+  job.set_message(error.empty() ? describe_success(job, result) : describe_failure(job, error));
+  const DesiredResource* desired =
+      round.resource_of(job) ? find_declared(round.cluster(), job.resource()) : nullptr;
   if (desired != nullptr && job.kind() == jobs::RESTORE && error.empty()) {
     std::vector<std::string> untouched;
     for (const Instance& instance : desired->instances) {
@@ -595,7 +562,7 @@ void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::st
                       (untouched.size() == 1 ? "" : "; so do further external disks"));
     }
   }
-  if (desired != nullptr && uses_policy_repository(*desired, job)) {
+  if (desired != nullptr && !was_canceled(job) && uses_policy_repository(*desired, job)) {
     backup::History history = edited_.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), cluster_id(), history);
     put_history(round, job.resource(), history);

@@ -16,10 +16,12 @@ class BackupCoordinator final : public JobKind {
   using JobKind::JobKind;
 
   void catalog_changed(const election::Catalog& catalog) override;
-  void fill_cluster_state(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
   void begin_round(JobRound& round) override;
   void advance(JobRound& round, jobs::Job job) override;
+  void abort(JobRound& round, jobs::Job job, const std::string& error) override;
+  [[nodiscard]] std::string describe_failure(const jobs::Job& job,
+                                             const std::string& error) const override;
   void end_round(JobRound& round) override;
   void announce_end(const jobs::Job& job) const override;
   void describe(const jobs::Job& job, api::JobRow& row) const override;
@@ -49,18 +51,15 @@ class BackupCoordinator final : public JobKind {
   void assign_hosts(JobRound& round, jobs::Job job);
   void poll_tasks(JobRound& round, jobs::Job job);
   void switch_disks(JobRound& round, jobs::Job job);
-  void await_switch(JobRound& round, jobs::Job job);
+  // `canceled` is the reason of a job that is to end, and is usually empty.
+  void await_switch(JobRound& round, jobs::Job job, const std::string& canceled);
   void finish_job(JobRound& round, jobs::Job job, const std::string& error,
                   const jobs::Status& result = {});
-  // Starts or stops the job's resource, by storing a new revision of it.
-  void set_ensure(JobRound& round, const jobs::Job& job, Ensure ensure) const;
   [[nodiscard]] jobs::Task make_task_for_part(JobRound& round, const jobs::Job& job,
                                               int part) const;
 
-  BackupRecords records_;  // The committed repositories and histories.
-  BackupRecords edited_;   // `records_` with the changes of the current round.
-  // A copy of the catalog for set_ensure(). It is empty unless a restore is open.
-  election::Catalog catalog_;
+  BackupRecords records_;                    // The committed repositories and histories.
+  BackupRecords edited_;                     // `records_` with the changes of the current round.
   std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
   // The resources that have lost a disk or are being deleted.
   std::set<std::string> lineages_to_end_;

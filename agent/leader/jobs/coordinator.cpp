@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/claims.hpp"
+#include "agent/leader/jobs/conflicts.hpp"
 #include "agent/leader/jobs/scrubs.hpp"
 #include "agent/leader/selftest/jobs.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
@@ -12,6 +13,7 @@
 #include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
+#include "resources/model/state_index.hpp"
 
 namespace cierzo {
 namespace {
@@ -24,19 +26,19 @@ constexpr std::size_t ended_jobs_max = 32;
 // All open jobs may end at once, and their clients need some time to fetch the results.
 constexpr std::size_t just_ended_jobs_max = 256;
 constexpr std::int64_t just_ended_seconds = 60;
-// A job that has ended keeps this many lines in the catalog.
-constexpr std::uint64_t stored_lines_max = 20;
 constexpr std::int64_t test_slot_wait_seconds = 600;
+constexpr const char* recovery_error = "the cluster was recovered";
 
 // One job at a time boots test VMs, and a limited token chooses how long the scripts of its own
 // take. Returns a job of the schedule or of an unlimited user that has waited too long, or null.
 const jobs::Job* find_starved_test(const JobRecords& records, const jobs::Job& running,
                                    std::int64_t now) {
-  if (!running.is_by_limited_token() || !boots_test_vms(running) ||
+  if (!running.is_by_limited_token() || !job_does(running, Use::boots_test_vms) ||
       running.state() != jobs::RUNNING)
     return nullptr;
   for (const auto& [id, other] : records) {
-    if (boots_test_vms(other) && !other.is_by_limited_token() && other.state() == jobs::WAITING &&
+    if (job_does(other, Use::boots_test_vms) && !other.is_by_limited_token() &&
+        other.state() == jobs::WAITING &&
         now - std::max(other.created_at(), running.started_at()) >= test_slot_wait_seconds)
       return &other;
   }
@@ -48,44 +50,10 @@ const jobs::Job* find_starved_test(const JobRecords& records, const jobs::Job& r
 std::set<ResourceName> find_resources_held_by_jobs(const election::Catalog& catalog) {
   std::set<ResourceName> names;
   for (const auto& [id, job] : records_under<jobs::Job>(catalog, job_key(""))) {
-    const bool holds_vms = job.kind() == jobs::SNAPSHOT_ROLLBACK || job.has_clone() ||
-                           !job.request().rescue_cd().empty();
-    if (holds_vms && !has_ended(job.state())) names.insert({job.resource()});
+    if (job_does(job, Use::replaces_disks | Use::rescues) && !has_ended(job.state()))
+      names.insert({job.has_request() ? job.request().resource() : job.resource()});
   }
   return names;
-}
-
-const SharedCluster& JobRound::shared_cluster() {
-  if (!state) state = std::make_shared<const ClusterState>(deps.cluster());
-  return state;
-}
-
-bool JobRound::has_revision() const {
-  return std::ranges::any_of(
-      changes, [](const auto& change) { return change.first.starts_with(history_prefix); });
-}
-
-void JobRound::put(jobs::Job job) {
-  if (has_ended(job.state())) {
-    job.set_ended_at(deps.wall_seconds());
-    for (const auto& [id, other] : jobs)
-      job.set_end_number(std::max(job.end_number(), other.end_number() + 1));
-  }
-  changes[job_key(job.id())] = job.SerializeAsString();
-  jobs[job.id()] = job;
-}
-
-void JobRound::save_task_output(jobs::Job& job) const {
-  const jobs::Output& all = coordinator.output(job);
-  *job.mutable_output() = output_after(all, all.end() - std::min(all.end(), stored_lines_max));
-}
-
-void JobRound::finish(jobs::Job job, jobs::State end, const std::string& message) {
-  job.set_state(end);
-  job.set_message(message);
-  save_task_output(job);
-  put(job);
-  ended.push_back(std::move(job));
 }
 
 JobCoordinator::JobCoordinator(JobDependencies dependencies)
@@ -97,10 +65,28 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
   records_ = records_under<jobs::Job>(catalog, job_key(""));
   std::erase_if(records_,
                 [&](const auto& job) { return !kinds_.contains(job.second.details_case()); });
-  const auto is_over = [&](const auto& entry) {
-    const auto job = records_.find(entry.first);
-    return job == records_.end() || has_ended(job->second.state());
-  };
+  catalog_ = &catalog;
+  former_jobs_.clear();
+  std::map<std::string, jobs::Claim> claims;
+  for (auto& [id, job] : records_) {
+    if (has_ended(job.state())) continue;
+    jobs::Claim known = value_or(claims_, id, job.claim());
+    if (has(deps_.mutations, Mutation::rule_39_2_other_resource)) known.Clear();
+    claims[id] = extend_claim(std::move(known), job, deps_.desired);
+    // The recovered catalog may be old, and the job may have ended long ago. No kind and no handler
+    // sees it as open. (rule 39.1: jobs of a former cluster)
+    if (job.cluster() == deps_.cluster_id ||
+        has(deps_.mutations, Mutation::rule_39_1_former_cluster))
+      continue;
+    former_jobs_[id] = job;
+    if (job.state() == jobs::SWITCHING)
+      job.set_hint("check which data the VMs of " + job.resource() +
+                   " have, or repeat the command");
+    job.set_state(jobs::FAILED);
+    job.set_message(kind_of(job).describe_failure(former_jobs_[id], recovery_error));
+  }
+  claims_ = std::move(claims);
+  const auto is_over = [&](const auto& entry) { return !claims_.contains(entry.first); };
   std::erase_if(transient_states_, is_over);
   std::erase_if(computations_, is_over);
   std::erase_if(failed_steps_, is_over);
@@ -110,7 +96,47 @@ void JobCoordinator::catalog_changed(const election::Catalog& catalog) {
 
 void JobCoordinator::fill_cluster_state(ClusterState& cluster) const {
   cluster.jobs = {};
+  for (const auto& [id, job] : records_) {
+    if (has_ended(job.state())) continue;
+    hold_instances(job, false, cluster);
+    if (job.state() != jobs::RUNNING || job.has_snapshot()) continue;  // A snapshot is soon taken.
+    for (const Intent& intent : intents_of(job)) {
+      if ((intent.uses & Use::reads_vms) != 0)
+        cluster.jobs.backing_up.insert({std::string(intent.resource)});
+    }
+  }
+  for (const auto& [id, job] : former_jobs_) hold_instances(job, true, cluster);
   for (const auto& [details, kind] : kinds_) kind->fill_cluster_state(cluster);
+}
+
+// A job of a former cluster may have succeeded, so it holds only the instances without data.
+// (rule 39.3: held VMs)
+void JobCoordinator::hold_instances(const jobs::Job& job, bool is_former,
+                                    ClusterState& cluster) const {
+  const jobs::Claim& claim = claim_of(job);
+  if (claim.held().empty() || !job_does(job, Use::replaces_disks) ||
+      find_claimed(claim, job.resource(), deps_.desired) == nullptr ||
+      has(deps_.mutations, Mutation::rule_39_3_unheld))
+    return;
+  for (const std::string& name : claim.held()) {
+    if (!is_former || !has_data({name}, deps_.desired, cluster.observed))
+      cluster.jobs.held.emplace(InstanceName{name}, name_job(job));
+  }
+}
+
+const jobs::Claim& JobCoordinator::claim_of(const jobs::Job& job) const {
+  const jobs::Claim* known = find_value(claims_, job.id());
+  return known ? *known : job.claim();
+}
+
+void JobCoordinator::add_claim(jobs::Job& job) const {
+  if (election::format_level(*catalog_) < job_claims_level) return;
+  jobs::Claim claim = extend_claim(value_or(claims_, job.id()), job, deps_.desired);
+  if (!claim.declared().empty()) *job.mutable_claim() = std::move(claim);
+}
+
+bool JobCoordinator::is_shown_as_canceled(const jobs::Job& job) const {
+  return was_canceled(job) && election::format_level(*catalog_) >= job_claims_level;
 }
 
 void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
@@ -123,6 +149,14 @@ void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
       const bool is_done = task != tasks_.end() && has_ended(task->second.status.state());
       if (!is_done && host && host->state == HostState::lost) cancel(job, host->name + " was lost");
     }
+    // The planner switches the disks, so only it knows what that waits for.
+    if (job.state() != jobs::SWITCHING) continue;
+    const auto stalls_job = [&](const Blocked& blocked) {
+      return blocked.reason.code != ReasonCode::action_in_progress &&
+             std::ranges::contains(job.parts(), blocked.instance.value, &backup::Part::instance);
+    };
+    const auto stalled = std::ranges::find_if(plan.blocked, stalls_job);
+    transient_state(job).progress = stalled == plan.blocked.end() ? "" : stalled->reason.text;
   }
 }
 
@@ -272,6 +306,8 @@ jobs::Status JobCoordinator::progress(const jobs::Job& job) const {
     sum.set_message(live->second.note);
   if (live != transient_states_.end() && sum.progress().empty())
     sum.set_progress(live->second.progress);
+  if (sum.message().empty() && records_.contains(job.id()) && !deps_.may_act())
+    sum.set_message("waiting: the leader takes no steps of jobs now; see: agentctl status");
   return sum;
 }
 
@@ -317,8 +353,9 @@ bool JobCoordinator::record_wait(const jobs::Job& job, const std::string& wait_r
 
 void JobCoordinator::run_round() {
   // Each decision rests on the committed catalog. A commit calls this function again.
-  if (!deps_.may_act() || deps_.catalog.is_writing()) return;
-  JobRound round{*this, deps_, records_};
+  if (catalog_ == nullptr || !deps_.may_act() || deps_.catalog.is_writing()) return;
+  JobRound round{*this, deps_, *catalog_, records_};
+  end_former_jobs(round);
   for (const auto& [details, kind] : kinds_) kind->begin_round(round);
   for (const std::string& id : ordered_ids()) {
     const jobs::Job& job = records_.at(id);
@@ -326,8 +363,9 @@ void JobCoordinator::run_round() {
       transient_state(job).canceled = "it was canceled because a " + kind_name(starved->kind()) +
                                       " job has waited too long for its turn; try again later";
     }
-    if (!has_ended(job.state()) && !take_step(round, job)) return advance_soon();
+    if (!has_ended(job.state()) && !take_contained_step(round, job)) return advance_soon();
   }
+  release_instances(round);
   for (const auto& [details, kind] : kinds_) kind->end_round(round);
   expire_jobs(round);
   if (round.changes.empty()) return;
@@ -341,10 +379,65 @@ void JobCoordinator::run_round() {
       }));
 }
 
+// The hosts may not have joined yet, and only their reports show which held instances have data.
+void JobCoordinator::end_former_jobs(JobRound& round) {
+  const auto has_reported = [](const HostView& host) {
+    return host.inventory_known || host.state == HostState::lost;
+  };
+  for (const auto& [id, job] : former_jobs_) {
+    if (!claim_of(job).held().empty() && !std::ranges::all_of(round.cluster().hosts, has_reported))
+      continue;
+    cancel_tasks(job);
+    round.finish(records_.at(id), jobs::FAILED, records_.at(id).message());
+  }
+}
+
+void JobCoordinator::release_instances(JobRound& round) const {
+  for (const jobs::Job& job : round.ended) {
+    const jobs::Claim& claim = claim_of(job);
+    if (claim.held().empty()) continue;
+    for (auto& [key, value] :
+         release_held_instances(claim, records_.at(job.id()), job.state() == jobs::SUCCEEDED,
+                                deps_.desired, round.cluster().observed))
+      round.changes.try_emplace(key, std::move(value));
+  }
+}
+
+std::string JobCoordinator::find_obstacle(const JobRound& round, const jobs::Job& job) {
+  if (!has(deps_.mutations, Mutation::rule_39_2_other_resource)) {
+    if (std::string why = why_claim_is_void(claim_of(job), job, deps_.desired); !why.empty())
+      return why;
+  }
+  if (std::string why = cancel_reason(job); !why.empty()) return why;
+  const jobs::Job* other = find_superseding_job(job, round.jobs);
+  return other ? "it gave way to " + name_job(*other) : "";
+}
+
+// Every job passes these checks before each step of its kind. (rule 39: life cycle of jobs)
+void JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
+  JobKind& kind = kind_of(job);
+  if (job.state() == jobs::DELETING) return kind.advance(round, job);
+  jobs::Job claimed = job;
+  add_claim(claimed);
+  if (claimed.claim().SerializeAsString() != job.claim().SerializeAsString()) round.put(claimed);
+  if (const std::string why = find_obstacle(round, job); !why.empty())
+    return kind.abort(round, job, why);
+  if (!has_begun(job)) {
+    // A job that has ended in this round may have changed records that this one must see.
+    const jobs::Job* awaited = find_awaited_job(job, round.jobs);
+    if (!awaited) awaited = find_awaited_job(job, records_);
+    if (awaited) {
+      transient_state(job) = {"waiting for " + name_job(*awaited)};
+      return;
+    }
+  }
+  kind.advance(round, job);
+}
+
 // Returns false after an exception, which spoils the round. The job is then canceled, so that its
 // kind cleans up, and it ends without that if the next step fails too. A job that is switching
 // disks only waits, because its end would let VMs start on a mix of old and new data.
-bool JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
+bool JobCoordinator::take_contained_step(JobRound& round, const jobs::Job& job) {
   FailedSteps& failed = failed_steps_[job.id()];
   const bool must_last = job.state() == jobs::SWITCHING;
   if (must_last && failed.count > 0 && deps_.executor.now() < failed.last + failed_step_retry)
@@ -356,9 +449,9 @@ bool JobCoordinator::take_step(JobRound& round, const jobs::Job& job) {
   }
   const auto error = catch_internal_error([&] {
     const DesiredResource* desired = deps_.desired.find({job.resource()});
-    if (desired == nullptr) return kind_of(job).advance(round, job);
+    if (desired == nullptr) return take_step(round, job);
     const WorkScope scope = planning_scope(*desired);
-    kind_of(job).advance(round, job);
+    take_step(round, job);
   });
   if (!error) return true;
   failed = {failed.count + 1, deps_.executor.now()};
@@ -372,7 +465,8 @@ void JobCoordinator::expire_jobs(JobRound& round) const {
   std::map<bool, std::vector<const jobs::Job*>> ended;
   std::uint64_t newest = 0;  // The newest job stays, because make_job() counts on from it.
   for (const auto& [id, job] : records_) {
-    if (has_ended(job.state())) ended[job.user().empty()].push_back(&job);
+    if (has_ended(job.state()) && !former_jobs_.contains(id))
+      ended[job.user().empty()].push_back(&job);
     newest = std::max(newest, job.number());
   }
   for (auto& [scheduled, list] : ended) {

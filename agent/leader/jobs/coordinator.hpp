@@ -1,7 +1,7 @@
 // The leader's part of jobs. A job is a long operation with a record in the catalog, such as a
 // backup. A task is the work that one host does for a job. A job is open until it has ended. The
-// coordinator keeps the records, polls the tasks, and lets each JobKind decide the next step of its
-// jobs. docs/design/JOBS.md has the rules. Main loop only.
+// coordinator keeps the records, polls the tasks and owns the life cycle of every job, so that a
+// JobKind implements only its own work. docs/design/JOBS.md has the rules. Main loop only.
 //
 // A job and its hosts are in the catalog before any task is sent, and tasks are named after their
 // job. A new leader therefore finds the tasks of its predecessor by polling for them.
@@ -21,6 +21,7 @@
 #include "agent/leader/dependencies.hpp"
 #include "agent/leader/jobs/kinds.hpp"
 #include "agent/leader/jobs/operations.hpp"
+#include "agent/leader/jobs/round.hpp"
 #include "agent/proto/jobs/records.hpp"
 #include "agent/runtime/lifetime.hpp"
 #include "monitor/status/status.hpp"
@@ -48,35 +49,7 @@ struct JobDependencies {
   std::function<std::int64_t()> wall_seconds;
   std::function<std::string()> random_id;  // At least eight hexadecimal digits.
   const ElectionView* election = nullptr;  // Only upgrades need it.
-};
-
-// One pass over the open jobs. It begins only while no write is pending, and its decisions are
-// stored in one write.
-struct JobRound {
-  JobCoordinator& coordinator;
-  const JobDependencies& deps;
-  JobRecords jobs;  // The committed jobs, with the changes of this round applied.
-  // The catalog changes of this round, by key. An empty optional deletes the entry.
-  std::map<std::string, std::optional<std::string>> changes{};
-  std::vector<jobs::Job> ended{};  // The jobs whose end is announced once `changes` are committed.
-  SharedCluster state{};  // Built by the first shared_cluster(). It does not reflect `changes`.
-
-  const SharedCluster& shared_cluster();
-  const ClusterState& cluster() { return *shared_cluster(); }
-  // Runs `work` for the job on another thread, and returns its result in a later round; see
-  // Computation::poll(). The job's record is always part of the inputs, so `inputs` covers only
-  // other data. If the work fails, the job is canceled.
-  template <class Work>
-  [[nodiscard]] auto compute(const jobs::Job& job, Work work, const std::string& inputs = {});
-  // True if `changes` already store a new revision of a resource. A job that needs another revision
-  // must then wait for the next round, because revise() works from the committed catalog.
-  [[nodiscard]] bool has_revision() const;
-  // Adds the job's new record to `changes` and to `jobs`.
-  void put(jobs::Job job);
-  // Copies the last lines of the task's output to the record, which outlasts the task.
-  void save_task_output(jobs::Job& job) const;
-  // Ends the job with the state SUCCEEDED or FAILED, and with its result or its error.
-  void finish(jobs::Job job, jobs::State end, const std::string& message);
+  Mutations mutations{};                   // For tests only.
 };
 
 class JobCoordinator final : public Controller {
@@ -104,6 +77,8 @@ class JobCoordinator final : public Controller {
 
   // ---- For the API
 
+  // The jobs of a former cluster are FAILED here, even before that is stored.
+  // (rule 39.1: jobs of a former cluster)
   [[nodiscard]] const JobRecords& records() const { return records_; }
   // Returns the IDs in the order in which the jobs were created.
   [[nodiscard]] std::vector<std::string> ordered_ids() const;
@@ -121,6 +96,10 @@ class JobCoordinator final : public Controller {
   // Returns a new job in the state WAITING. The caller sets its details, and stores it under
   // job_key().
   [[nodiscard]] jobs::Job make_job(const std::string& id, jobs::Kind kind) const;
+  // Gives a record that is about to be stored its claim, if the format level allows that.
+  void add_claim(jobs::Job& job) const;
+  // True if a user has canceled the job, and all hosts know the state `canceled`.
+  [[nodiscard]] bool is_shown_as_canceled(const jobs::Job& job) const;
   // Returns the current step and the progress of a job that has not ended.
   [[nodiscard]] jobs::Status progress(const jobs::Job& job) const;
   // Returns the output of the job's task, or else that in its record.
@@ -132,6 +111,8 @@ class JobCoordinator final : public Controller {
 
   // ---- For the kinds of jobs
 
+  // Returns the claim of an open job, which may be ahead of its record. (claims.hpp)
+  [[nodiscard]] const jobs::Claim& claim_of(const jobs::Job& job) const;
   // Begins a round without waiting for the next tick.
   void advance_soon();
   [[nodiscard]] TransientState& transient_state(const jobs::Job& job) {
@@ -174,16 +155,24 @@ class JobCoordinator final : public Controller {
   };
 
   void run_round();
-  // Lets the job's kind take its next step. Returns false if that has thrown; the round must then
-  // be discarded.
-  [[nodiscard]] bool take_step(JobRound& round, const jobs::Job& job);
+  // Calls take_step(). Returns false if that has thrown; the round must then be discarded.
+  [[nodiscard]] bool take_contained_step(JobRound& round, const jobs::Job& job);
+  void take_step(JobRound& round, const jobs::Job& job);
+  // Returns why the job must end now, whatever its kind is, or an empty string.
+  [[nodiscard]] std::string find_obstacle(const JobRound& round, const jobs::Job& job);
+  void end_former_jobs(JobRound& round);
+  void release_instances(JobRound& round) const;
+  void hold_instances(const jobs::Job& job, bool is_former, ClusterState& cluster) const;
   void expire_jobs(JobRound& round) const;
 
   const JobDependencies deps_;
   const JobKinds kinds_;
+  const election::Catalog* catalog_ = nullptr;  // The committed one, from catalog_changed().
   JobRecords records_;
+  JobRecords former_jobs_;  // The stored records of the jobs that a recovery has interrupted.
   std::map<std::string, TrackedTask> tasks_;
-  // These three are for the open jobs, by ID.
+  // These four are for the open jobs, by ID.
+  std::map<std::string, jobs::Claim> claims_;
   std::map<std::string, TransientState> transient_states_;
   std::map<std::string, Computation> computations_;
   std::map<std::string, FailedSteps> failed_steps_;
@@ -198,8 +187,8 @@ auto JobRound::compute(const jobs::Job& job, Work work, const std::string& input
                                            std::move(work));
 }
 
-// Returns the resources whose VMs an open job keeps from booting from their disks: a rollback, the
-// filling of a clone, or a rescue.
+// Returns the resources whose VMs an open job keeps from booting from their disks: a restore, a
+// rollback, the filling of a clone, or a rescue.
 [[nodiscard]] std::set<ResourceName> find_resources_held_by_jobs(const election::Catalog& catalog);
 
 }  // namespace cierzo

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <set>
 
-#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/leader/recovery_row.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -118,7 +117,6 @@ class DrillJobs final : public JobKind {
   void advance(JobRound& round, jobs::Job job) override {
     std::string why = jobs_.cancel_reason(job);
     if (why.empty()) why = why_unusable(deps_.desired.unreadable(), job.resource());
-    if (why.empty() && !deps_.desired.find({job.resource()})) why = "it is no longer declared";
     if (why.empty()) {
       if (seen_.job != job.id()) return;
       jobs_.transient_state(job).note = why = seen_.progress.text;

@@ -43,8 +43,6 @@ void advance_image_deletion(JobRound& round, jobs::Job job) {
   JobCoordinator& coordinator = round.coordinator;
   const std::string image = job.image().name();
   const auto fail = [&](const std::string& error) { round.finish(job, jobs::FAILED, error); };
-  // The catalog of a recovered cluster may be old, and the name may be that of another image.
-  if (job.cluster() != round.deps.cluster_id) return fail("the cluster was recovered");
   if (const std::string canceled = coordinator.cancel_reason(job); !canceled.empty())
     return fail(canceled);
   if (job.state() == jobs::DELETING) {
@@ -116,13 +114,6 @@ void ImageJobs::advance(JobRound& round, jobs::Job job) {
   const std::string canceled = jobs_.cancel_reason(job), id = task_id(job, 0);
   // The task has the job's only input, so it is never started again once it was seen to run.
   const bool may_start = job.state() == jobs::WAITING && canceled.empty();
-  for (const auto& [other_id, other] : round.jobs) {
-    if (may_start && other.image().name() == job.image().name() && other.number() < job.number() &&
-        !has_ended(other.state())) {
-      jobs_.transient_state(job).note = "waiting for the earlier job " + other_id + " to end";
-      return;
-    }
-  }
   jobs_.transient_state(job).note.clear();
   // A canceled task is followed to its end, because it may have installed the image.
   if (!canceled.empty()) jobs_.cancel_tasks(job);
@@ -174,7 +165,7 @@ void ImageJobs::end_round(JobRound& round) {
 
 void ImageJobs::announce_end(const jobs::Job& job) const {
   const std::string kind = kind_name(job.kind());
-  const char* outcome = job.state() == jobs::FAILED ? " failed: " : ": ";
+  const char* outcome = job.state() == jobs::FAILED && !was_canceled(job) ? " failed: " : ": ";
   deps_.events.add("job", kind, kind + " of " + job.image().name() + outcome + job.message());
 }
 

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/proto/api.pb.h"
 #include "resources/common/text.hpp"

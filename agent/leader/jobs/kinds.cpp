@@ -39,7 +39,8 @@ JobKinds make_job_kinds(JobCoordinator& coordinator, const JobDependencies& depe
 void JobKind::announce_end(const jobs::Job& job) const {
   const std::string kind = kind_name(job.kind());
   deps_.events.add("job", kind,
-                   kind + (job.state() == jobs::FAILED ? " failed: " : ": ") + job.message());
+                   kind + (job.state() == jobs::FAILED && !was_canceled(job) ? " failed: " : ": ") +
+                       job.message());
 }
 
 void JobKind::enter_state(JobRound& round, jobs::Job& job, jobs::State state) {
@@ -48,14 +49,25 @@ void JobKind::enter_state(JobRound& round, jobs::Job& job, jobs::State state) {
   round.put(job);
 }
 
-bool JobKind::wait_for_running_conflict(const JobRound& round, const jobs::Job& job) {
-  for (const auto& [id, other] : round.jobs) {
-    const bool is_running = other.state() != jobs::WAITING && !has_ended(other.state());
-    if (!is_running || !excludes_each_other(job, other)) continue;
-    jobs_.transient_state(job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
-    return true;
-  }
+void JobKind::abort(JobRound& round, jobs::Job job, const std::string& error) {
+  if (std::string& canceled = jobs_.transient_state(job).canceled; canceled.empty())
+    canceled = error;
+  advance(round, std::move(job));
+}
+
+bool JobKind::may_start_resource(JobRound& round, const jobs::Job& job) {
+  if (!round.cluster().shutting_down) return !round.has_revision();
+  jobs_.transient_state(job).note =
+      "waiting: the cluster is shut down; to start it, run: agentctl cluster shutdown --cancel";
   return false;
+}
+
+bool JobKind::wait_or_abort(JobRound& round, const jobs::Job& job, const Assignment& state,
+                            Duration limit) {
+  if (state.wait_reason.empty()) return false;
+  if (state.permanent || jobs_.record_wait(job, state.wait_reason, limit))
+    abort(round, job, state.wait_reason);
+  return true;
 }
 
 }  // namespace cierzo

@@ -227,13 +227,6 @@ bool Scrubs::has_busy_host(const jobs::Scrub& scrub) const {
 void Scrubs::advance(JobRound& round, jobs::Job job) {
   if (const std::string why = jobs_.cancel_reason(job); !why.empty())
     return finish_job(round, job, why);
-  const bool is_preempted = std::ranges::any_of(round.jobs, [&](const auto& entry) {
-    const jobs::Scrub& other = entry.second.scrub();
-    return is_open_scrub(entry.second) && handles_saved_blocks(other) &&
-           other.instance() == job.scrub().instance();
-  });
-  if (is_preempted && !handles_saved_blocks(job.scrub()))
-    return finish_job(round, job, "it gave way to disk scrub --saved");
   if (job.state() == jobs::WAITING) return begin_job(round, std::move(job));
   poll_tasks(round, std::move(job));
 }

@@ -1,7 +1,7 @@
 // The job of `agentctl apply --rehearse`. It only reports, and its client applies the change.
 // (docs/design/CLONES.md, "Rehearsals")
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/leader/rehearsal/assignment.hpp"
-#include "agent/leader/snapshots/coordinator.hpp"
 
 namespace cierzo {
 namespace {
@@ -15,18 +15,21 @@ class Rehearsals final : public JobKind {
  public:
   using JobKind::JobKind;
 
-  void fill_cluster_state(ClusterState& cluster) const override {
-    for (const auto& [id, job] : jobs_.records()) {
-      if (job.has_rehearsal() && job.state() == jobs::RUNNING)
-        cluster.jobs.backing_up.insert({job.resource()});
-    }
-  }
-
   void advance(JobRound& round, jobs::Job job) override {
     if (job.state() == jobs::DELETING) return await_cleanup(round, job);
     if (const std::string why = find_obstacle(round, job); !why.empty())
       return conclude(round, job, why);
     job.state() == jobs::WAITING ? assign_hosts(round, job) : follow_tasks(round, job);
+  }
+
+  void abort(JobRound& round, jobs::Job job, const std::string& error) override {
+    conclude(round, job, error);
+  }
+
+  [[nodiscard]] std::string describe_failure(const jobs::Job& job,
+                                             const std::string& error) const override {
+    return "the rehearsal of " + job.resource() +
+           (job.canceled().empty() ? " failed: " : " has ended: ") + error;
   }
 
   void announce_end(const jobs::Job& job) const override {
@@ -42,46 +45,31 @@ class Rehearsals final : public JobKind {
   };
 
   // Returns why the job must fail now, or an empty string.
-  std::string find_obstacle(JobRound& round, const jobs::Job& job) const {
-    if (job.cluster() != deps_.cluster_id) return "the cluster was recovered";
+  static std::string find_obstacle(JobRound& round, const jobs::Job& job) {
     if (std::string why = why_unusable(round.cluster().unreadable, job.resource()); !why.empty())
       return why;
     const DesiredResource* stored = find_declared(round.cluster(), job.resource());
     if ((stored ? stored->resource->revision : 0) != job.rehearsal().revision())
       return "the resource has changed meanwhile; see: agentctl describe --history " +
              job.resource();
-    // Restores and rollbacks must not wait for a test, and they replace the data that the test is
-    // about.
-    for (const auto& [id, other] : round.jobs) {
-      if ((other.kind() == jobs::RESTORE || other.kind() == jobs::SNAPSHOT_ROLLBACK) &&
-          !has_ended(other.state()) && other.resource() == job.resource())
-        return "the " + kind_name(other.kind()) + " job " + id + " replaces its data";
-    }
     for (const HostView& host : round.cluster().hosts) {
       if (host.drain != HostDrain::no && job.parts_size() > 0 &&
           job.parts(0).host() == host.id.value)
         return host.name + " " + describe_drain(host);
     }
-    return jobs_.cancel_reason(job);
+    return {};
   }
 
   void assign_hosts(JobRound& round, jobs::Job& job) {
-    if (wait_for_running_conflict(round, job)) return;
     const auto result = round.compute(job, [job](const ClusterState& then) {
       jobs::Rehearsal details = job.rehearsal();
       const Assignment parts = assign_rehearsal(then, details);
       return std::pair(parts, details);
     });
-    if (!result) return;
+    if (!result || wait_or_abort(round, job, result->first, rehearsal_wait_limit)) return;
     const Assignment& assigned = result->first;
-    if (!assigned.wait_reason.empty()) {
-      if (assigned.permanent || jobs_.record_wait(job, assigned.wait_reason, rehearsal_wait_limit))
-        conclude(round, job, assigned.wait_reason);
-      return;
-    }
     job.mutable_parts()->Assign(assigned.parts.begin(), assigned.parts.end());
-    for (const std::string& warning : abridge_warnings(assigned.warnings))
-      job.add_warnings(warning);
+    add_job_warnings(job, assigned.warnings);
     *job.mutable_rehearsal() = result->second;
     job.set_started_at(deps_.wall_seconds());
     enter_state(round, job, jobs::RUNNING);
@@ -109,18 +97,19 @@ class Rehearsals final : public JobKind {
 
   void follow_tasks(JobRound& round, jobs::Job& job) {
     const std::uint64_t memory_kib = watch_capacity(round, job) ? job.rehearsal().memory_kib() : 0;
+    const PolledParts polled =
+        round.poll_parts(job, {.make = [&](int part) { return make_task(round, job, part); },
+                               .free_memory_kib = [&](HostId) { return memory_kib; }});
+    // Only conclude() stores them.
+    job.mutable_warnings()->Add(polled.warnings.begin(), polled.warnings.end());
     // The first task comes last, because the failure of another one would be the cause of its own.
     for (int i = job.parts_size(); i-- > 0;) {
-      const HostId host{job.parts(i).host()};
-      const jobs::Status& status = jobs_.start_or_poll_task(
-          task_id(job, i), host, [&] { return make_task(round, job, i); }, memory_kib);
-      job.mutable_warnings()->MergeFrom(status.warnings());  // Only conclude() stores them.
+      const jobs::Status& status = polled.statuses[static_cast<std::size_t>(i)];
       if (!has_ended(status.state())) continue;
       if (i == 0 && status.state() == jobs::SUCCEEDED) return conclude(round, job, {});
       *job.mutable_errors() = status.errors();
-      return conclude(
-          round, job,
-          "on " + StateIndex(round.cluster()).host_name(host) + ": " + status.message());
+      const std::string host = StateIndex(round.cluster()).host_name({job.parts(i).host()});
+      return conclude(round, job, "on " + host + ": " + status.message());
     }
   }
 
@@ -143,8 +132,8 @@ class Rehearsals final : public JobKind {
 
   // Stores the result before any task is canceled, so that the next leader has the same one.
   void conclude(JobRound& round, jobs::Job& job, const std::string& error) {
-    job.set_message("the rehearsal of " + job.resource() +
-                    (error.empty() ? " passed" : " failed: " + error));
+    job.set_message(error.empty() ? "the rehearsal of " + job.resource() + " passed"
+                                  : describe_failure(job, error));
     job.mutable_rehearsal()->Clear();
     job.mutable_rehearsal()->set_passed(error.empty());
     round.save_task_output(job);

@@ -83,7 +83,6 @@ void SelftestJobs::fill_cluster_state(ClusterState& cluster) const {
 }
 
 std::string SelftestJobs::why_canceled(const JobRound& round, const jobs::Job& job) const {
-  if (job.cluster() != deps_.cluster_id) return "the cluster was recovered";
   const jobs::Job* upgrade = find_value(round.jobs, job.selftest().upgrade_job());
   return upgrade && has_ended(upgrade->state()) ? "its upgrade has ended"
                                                 : jobs_.cancel_reason(job);
@@ -102,14 +101,6 @@ void SelftestJobs::choose_hosts(JobRound& round, jobs::Job job) {
     finish_selftest(round, job);
   };
   if (const std::string why = why_canceled(round, job); !why.empty()) return fail(why);
-  for (const auto& [id, other] : jobs_.records()) {
-    const bool is_earlier = std::pair(other.number(), id) < std::pair(job.number(), job.id());
-    if (!other.has_selftest() || has_ended(other.state()) || (!is_earlier && other.parts().empty()))
-      continue;
-    jobs_.transient_state(job).note =
-        "waiting for the earlier self-test; to end it, run: agentctl job cancel " + id;
-    return;
-  }
   if (awaits_first_reports(round.cluster()) &&
       !jobs_.record_wait(job, "not all hosts have reported", selftest_wait_limit))
     return;

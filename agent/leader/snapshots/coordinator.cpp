@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "agent/cluster/revisions.hpp"
+#include "agent/leader/jobs/claims.hpp"
+#include "agent/leader/jobs/conflicts.hpp"
 #include "agent/leader/snapshots/assignment.hpp"
 #include "agent/leader/snapshots/recovered.hpp"
-#include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/text.hpp"
 #include "resources/storage/records.hpp"
@@ -20,16 +20,6 @@ constexpr Duration rollback_stop_limit = std::chrono::minutes(30);
 constexpr Duration snapshot_report_limit = std::chrono::seconds(30);
 constexpr Duration snapshot_deletion_limit = std::chrono::minutes(1);
 constexpr std::size_t snapshot_instances_max = 16;  // At a time. Each task has a thread.
-constexpr std::size_t snapshot_warnings_max = 8;
-
-bool has_begun(const jobs::Job& job) {
-  return job.state() == jobs::RUNNING || job.state() == jobs::SWITCHING;
-}
-
-bool works_on_disks(const jobs::Job& job) {
-  return job.has_snapshot() || job.has_clone() || job.has_rehearsal() ||
-         job.kind() == jobs::BACKUP || job.kind() == jobs::RESTORE;
-}
 
 // "snapshot a of shop", "rollback of shop to snapshot a"
 std::string describe_snapshot_job(const jobs::Job& job) {
@@ -43,10 +33,6 @@ std::string describe_snapshot_job(const jobs::Job& job) {
 
 std::string rollback_command(const jobs::Job& job, const jobs::Snapshot& to) {
   return "agentctl snapshot rollback " + subject_of(job) + " " + to.name();
-}
-
-void add_job_warnings(jobs::Job& job, const std::vector<std::string>& warnings) {
-  for (const std::string& warning : abridge_warnings(warnings)) job.add_warnings(warning);
 }
 
 std::set<InstanceName> instances_of_parts(const jobs::Job& job) {
@@ -84,13 +70,6 @@ void finish_snapshot_job(JobRound& round, jobs::Job job, jobs::State end, const 
 
 }  // namespace
 
-bool excludes_each_other(const jobs::Job& job, const jobs::Job& other) {
-  if (job.has_backup() && other.has_backup()) return false;
-  if (boots_test_vms(job) && boots_test_vms(other)) return true;  // Both count on the free memory.
-  return works_on_disks(job) && (works_on_disks(other) || other.has_drill()) &&
-         (concerns(other, job.resource()) || concerns(other, job.clone().source()));
-}
-
 RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
                               const DesiredResource& desired, const jobs::Snapshot& snapshot,
                               const std::string& only_instance, bool accepts_damage) {
@@ -103,14 +82,6 @@ RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& ind
                    snapshot.resource() + " --revision " + std::to_string(snapshot.revision());
   }
   return planned;
-}
-
-std::vector<std::string> abridge_warnings(std::vector<std::string> warnings) {
-  if (warnings.size() <= snapshot_warnings_max) return warnings;
-  const std::size_t omitted = warnings.size() - snapshot_warnings_max;
-  warnings.resize(snapshot_warnings_max);
-  warnings.push_back("and " + std::to_string(omitted) + " more like these");
-  return warnings;
 }
 
 // ---- Records
@@ -128,17 +99,20 @@ void SnapshotCoordinator::catalog_changed(const election::Catalog& catalog) {
     for (const std::string& volume : record->volumes()) known.volumes.emplace(entry.name, volume);
   }
   for (const auto& [id, job] : jobs_.records()) {
-    if (!has_begun(job) || !works_on_disks(job) || job.kind() == jobs::SNAPSHOT_DELETE) continue;
+    const bool is_at_work = job.state() == jobs::RUNNING || job.state() == jobs::SWITCHING;
+    if (!is_at_work || !job_does(job, Use::works_on_disks) || job.kind() == jobs::SNAPSHOT_DELETE)
+      continue;
     known.busy.insert({job.resource()});
     if (job.has_clone()) known.busy.insert({job.clone().source()});
     if (job.snapshot().has_taken()) known.names[id] = job.snapshot().taken().name();
-    if (job.kind() == jobs::SNAPSHOT_ROLLBACK && job.cluster() == deps_.cluster_id)
+    if (job.kind() == jobs::SNAPSHOT_ROLLBACK &&
+        (deps_.desired.unreadable().contains({job.resource()}) ||
+         find_claimed(jobs_.claim_of(job), job.resource(), deps_.desired)))
       known.rollbacks[{job.resource()}] = rollback_of(job);
   }
   unsearched_ = read_unsearched_hosts(catalog);
   for (const auto& [resource, hosts] : unsearched_)
     known.unsearched.insert(hosts.begin(), hosts.end());
-  catalog_ = known.rollbacks.empty() ? election::Catalog{} : catalog;
   for_planner_ = std::make_shared<const SnapshotCatalog>(std::move(known));
 }
 
@@ -228,66 +202,49 @@ void SnapshotCoordinator::end_round(JobRound& round) {
 
 void SnapshotCoordinator::advance(JobRound& round, jobs::Job job) {
   if (const std::string why = why_unusable(deps_.desired.unreadable(), job.resource());
-      !why.empty()) {
-    if (job.state() != jobs::SWITCHING) return fail(round, job, why);
-    // Only this job keeps the VMs from starting on disks that are partly rolled back.
-    jobs_.transient_state(job).note = "waiting: " + why;
-    return;
-  }
+      !why.empty())
+    return abort(round, job, why);
   const DesiredResource* desired = find_declared(round.cluster(), job.resource());
   if (desired == nullptr) return fail(round, job, job.resource() + " was deleted");
-  // The catalog of a recovered cluster may be old, and the disks may have been used since.
-  if (job.cluster() != deps_.cluster_id) return fail(round, job, "the cluster was recovered");
-  const std::string canceled = jobs_.cancel_reason(job);
-  const bool is_deleting = job.kind() == jobs::SNAPSHOT_DELETE && job.state() == jobs::RUNNING;
-  if (!canceled.empty() && !is_deleting) {
-    if (job.state() == jobs::SWITCHING) return stop_and_fail(round, job, canceled);
-    return fail(round, job, canceled);
-  }
   Step step{round, std::move(job), *desired};
   if (step.job.state() == jobs::WAITING) return begin_job(step);
   if (step.job.state() == jobs::SWITCHING) return await_rollback(step);
   if (step.job.kind() == jobs::SNAPSHOT_ROLLBACK) return prepare_rollback(step);
-  if (is_deleting) {
-    const Assignment left =
-        check_deletion(round.cluster(), *desired, step.job.snapshot().target().id());
-    if (!left.wait_reason.empty() && canceled.empty() &&
-        !jobs_.record_wait(step.job, left.wait_reason, snapshot_deletion_limit)) {
-      return;
-    }
-    add_job_warnings(step.job, left.warnings);
-  } else if (poll_tasks(step)) {
-    store_snapshot(step);
-  } else {
-    return;
-  }
+  if (step.job.kind() == jobs::SNAPSHOT_DELETE) return await_deletion(step, false);
+  if (!poll_tasks(step)) return;
+  store_snapshot(step);
   finish_snapshot_job(round, step.job, jobs::SUCCEEDED,
                       describe_snapshot_job(step.job) + " is complete");
 }
 
-// A job of this round may have changed a record that the next one must see.
-bool SnapshotCoordinator::wait_for_conflicting_job(const Step& step) {
-  for (const auto& [id, other] : step.round.jobs) {
-    if (id == step.job.id() || !excludes_each_other(step.job, other)) continue;
-    const bool is_earlier = other.state() == jobs::WAITING && other.has_snapshot() &&
-                            other.number() < step.job.number();
-    if (!has_begun(other) && !is_earlier && !step.round.changes.contains(job_key(id))) continue;
-    jobs_.transient_state(step.job) = {"waiting for the " + kind_name(other.kind()) + " job " + id};
-    return true;
+void SnapshotCoordinator::abort(JobRound& round, jobs::Job job, const std::string& error) {
+  const std::string unusable = why_unusable(deps_.desired.unreadable(), job.resource());
+  if (job.state() == jobs::SWITCHING && !unusable.empty()) {
+    // Only this job keeps the VMs from starting on disks that are partly rolled back.
+    jobs_.transient_state(job).note = "waiting: " + unusable;
+    return;
   }
-  return false;
+  const DesiredResource* desired = unusable.empty() ? round.resource_of(job) : nullptr;
+  if (desired && job.state() == jobs::SWITCHING) return stop_and_fail(round, job, error);
+  if (!desired || job.kind() != jobs::SNAPSHOT_DELETE || job.state() != jobs::RUNNING)
+    return fail(round, job, error);
+  Step step{round, std::move(job), *desired};
+  await_deletion(step, true);
 }
 
-// Returns true if the job cannot go on. It fails if that is permanent, or has lasted too long.
-bool SnapshotCoordinator::wait_or_fail(Step& step, const Assignment& state, Duration limit) {
-  if (state.wait_reason.empty()) return false;
-  if (state.permanent || jobs_.record_wait(step.job, state.wait_reason, limit))
-    fail(step.round, step.job, state.wait_reason);
-  return true;
+// The record is gone, so the planner deletes the copies whether the job waits for that or not.
+void SnapshotCoordinator::await_deletion(Step& step, bool is_canceled) {
+  const Assignment left =
+      check_deletion(step.round.cluster(), step.desired, step.job.snapshot().target().id());
+  if (!left.wait_reason.empty() && !is_canceled &&
+      !jobs_.record_wait(step.job, left.wait_reason, snapshot_deletion_limit))
+    return;
+  add_job_warnings(step.job, left.warnings);
+  finish_snapshot_job(step.round, step.job, jobs::SUCCEEDED,
+                      describe_snapshot_job(step.job) + " is complete");
 }
 
 void SnapshotCoordinator::begin_job(Step& step) {
-  if (wait_for_conflicting_job(step)) return;
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
   if (job.kind() == jobs::SNAPSHOT) {
@@ -300,7 +257,7 @@ void SnapshotCoordinator::begin_job(Step& step) {
     const bool stopped = step.desired.resource->ensure == Ensure::stopped;
     const Assignment assignment = assign_snapshot(cluster, step.desired, all, stopped);
     job.set_hint("see: agentctl status. A stopped resource can get a snapshot too");
-    if (wait_or_fail(step, assignment, snapshot_begin_limit)) return;
+    if (wait_or_abort(step.round, job, assignment, snapshot_begin_limit)) return;
     job.clear_hint();
     begin_tasks(step, assignment);
     if (job.parts().empty()) {
@@ -360,32 +317,24 @@ jobs::Task SnapshotCoordinator::make_task(const Step& step, int index) const {
 bool SnapshotCoordinator::poll_tasks(Step& step) {
   jobs::Job& job = step.job;
   const ClusterState& cluster = step.round.cluster();
-  std::set<std::string> running;
-  std::vector<std::string> warnings;
-  bool all_done = true, unfrozen = false;
-  for (int i = 0; i < job.parts_size(); ++i) {
-    const backup::Part& part = job.parts(i);
-    const bool may_start =
-        running.contains(part.instance()) || running.size() < snapshot_instances_max;
-    std::function<jobs::Task()> make;
-    if (may_start) make = [&] { return make_task(step, i); };
-    const jobs::Status& result = jobs_.start_or_poll_task(task_id(job, i), {part.host()}, make);
-    if (result.state() == jobs::FAILED) {
-      fail(step.round, job,
-           "on " + StateIndex(cluster).host_name({part.host()}) + ": " + result.message());
-      return false;
-    }
-    if (may_start && result.state() != jobs::SUCCEEDED) running.insert(part.instance());
-    all_done = all_done && result.state() == jobs::SUCCEEDED;
-    unfrozen = unfrozen || result.unfrozen();
-    warnings.insert(warnings.end(), result.warnings().begin(), result.warnings().end());
+  const auto may_start = [&](int part, std::span<const int> unfinished) {
+    std::set<std::string> running{job.parts(part).instance()};
+    for (const int other : unfinished) running.insert(job.parts(other).instance());
+    return running.size() <= snapshot_instances_max;
+  };
+  const PolledParts polled =
+      step.round.poll_parts(job, {[&](int part) { return make_task(step, part); }, may_start});
+  if (!polled.error.empty()) {
+    fail(step.round, job, polled.error);
+    return false;
   }
   const Assignment checked = check_snapshot(cluster, step.desired, job);
-  if (!all_done && !checked.permanent) return false;
-  if (wait_or_fail(step, checked, snapshot_report_limit)) return false;
-  add_job_warnings(job, warnings);
+  if (!polled.all_succeeded && !checked.permanent) return false;
+  if (wait_or_abort(step.round, job, checked, snapshot_report_limit)) return false;
+  add_job_warnings(job, polled.warnings);
   if (job.kind() == jobs::SNAPSHOT) add_job_warnings(job, checked.warnings);
-  job.mutable_snapshot()->mutable_taken()->set_unfrozen(unfrozen);
+  job.mutable_snapshot()->mutable_taken()->set_unfrozen(
+      std::ranges::any_of(polled.statuses, &jobs::Status::unfrozen));
   return true;
 }
 
@@ -419,8 +368,9 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
   const ClusterState& cluster = step.round.cluster();
   if (!job.parts().empty() && !poll_tasks(step)) return;
   if (const Instance* unstopped = find_unstopped(cluster, step.desired, job)) {
-    (void)wait_or_fail(step, {.wait_reason = unstopped->name.value + " has not stopped"},
-                       rollback_stop_limit);
+    (void)wait_or_abort(step.round, job,
+                        {.wait_reason = unstopped->name.value + " has not stopped"},
+                        rollback_stop_limit);
     return;
   }
   if (!records_.contains(job.snapshot().target().id()))
@@ -432,22 +382,20 @@ void SnapshotCoordinator::prepare_rollback(Step& step) {
     job.set_hint(planned.hint);
     return fail(step.round, job, planned.problem);
   }
-  if (wait_or_fail(step, {.wait_reason = planned.wait_reason}, rollback_stop_limit)) return;
+  if (wait_or_abort(step.round, job, {.wait_reason = planned.wait_reason}, rollback_stop_limit))
+    return;
   if (job.snapshot().has_taken() && job.parts().empty()) {
     const Assignment undo = assign_snapshot(cluster, step.desired, planned.instances, true);
     job.set_hint(
         "repeat the command; if the present disks cannot get a snapshot, --no-undo gives them up");
-    if (wait_or_fail(step, undo, rollback_stop_limit)) return;
+    if (wait_or_abort(step.round, job, undo, rollback_stop_limit)) return;
     begin_tasks(step, undo);
     jobs_.transient_state(job) = {};
     if (!job.parts().empty()) return step.round.put(job);
     job.mutable_snapshot()->clear_taken();
   }
   if (job.snapshot().has_taken()) store_snapshot(step);
-  for (const DiskRecord& record : planned.records) {
-    const election::CatalogChange change = store_disk_record(record);
-    step.round.changes[change.key] = change.value;
-  }
+  for (const DiskRecord& record : planned.records) step.round.store(record);
   job.clear_parts();
   for (const InstanceName& name : planned.instances) job.add_parts()->set_instance(name.value);
   add_job_warnings(job, planned.warnings);
@@ -498,26 +446,24 @@ void SnapshotCoordinator::await_rollback(Step& step) {
 void SnapshotCoordinator::fail(JobRound& round, jobs::Job job, const std::string& error) {
   if (job.state() == jobs::RUNNING) jobs_.cancel_tasks(job);
   const bool is_harmless = job.kind() == jobs::SNAPSHOT_ROLLBACK && job.state() != jobs::SWITCHING;
-  finish_snapshot_job(round, job, jobs::FAILED,
-                      describe_snapshot_job(job) + " failed: " + error +
-                          (is_harmless ? ". No disk was rolled back" : ""));
+  finish_snapshot_job(
+      round, job, jobs::FAILED,
+      describe_failure(job, error + (is_harmless ? ". No disk was rolled back" : "")));
+}
+
+std::string SnapshotCoordinator::describe_failure(const jobs::Job& job,
+                                                  const std::string& error) const {
+  return describe_snapshot_job(job) + (job.canceled().empty() ? " failed: " : " has ended: ") +
+         error;
 }
 
 // VMs with data from different times must not start by themselves.
 void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const std::string& error) {
   if (round.has_revision()) return;  // The next round does it.
-  Resource resource = *find_declared(round.cluster(), job.resource())->resource;
   if (!job.only_instance().empty()) {
     round.changes[instance_stop_key({job.only_instance()})] = job.user();
-  } else if (std::exchange(resource.ensure, Ensure::stopped) != Ensure::stopped) {
-    const Revision revision{0,
-                            wall_clock(),
-                            job.user(),
-                            "stopped",
-                            {"because the " + describe_snapshot_job(job) + " failed"},
-                            std::move(resource)};
-    for (const auto& change : revise(catalog_, {revision}))
-      round.changes[change.key] = change.value;
+  } else {
+    round.set_ensure(job, Ensure::stopped, "because the " + describe_snapshot_job(job) + " failed");
   }
   job.set_hint("repeat the rollback" +
                (job.snapshot().has_taken()

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "resources/reconciler/snapshots/rollback.hpp"
 
@@ -18,21 +17,12 @@ namespace cierzo {
 // counts toward the limit, but is taken even if it exceeds it.
 inline constexpr std::size_t snapshots_max = 32;
 
-// True if `job` must not run while `other` does: both work on the disks of the same resource, or
-// both boot test VMs. It is false for two jobs of the BackupCoordinator; see jobs_conflict(). A
-// drill never waits for another job, so it counts only as `other`.
-[[nodiscard]] bool excludes_each_other(const jobs::Job& job, const jobs::Job& other);
-
 // Calls plan_rollback() for this snapshot. If the rollback needs the manifest of that time, it adds
 // a hint with the command that restores that manifest.
 [[nodiscard]] RollbackPlan plan_rollback_to(const ClusterState& cluster, const StateIndex& index,
                                             const DesiredResource& desired,
                                             const jobs::Snapshot& snapshot,
                                             const std::string& only_instance, bool accepts_damage);
-
-// Returns the first few warnings, followed by a line that counts the rest. A lab may otherwise have
-// a warning for each of its many VMs.
-[[nodiscard]] std::vector<std::string> abridge_warnings(std::vector<std::string> warnings);
 
 class SnapshotCoordinator final : public JobKind {
  public:
@@ -42,6 +32,9 @@ class SnapshotCoordinator final : public JobKind {
   void fill_cluster_state(ClusterState& cluster) const override;
   void after_plan(const ClusterState& cluster, const Plan& plan) override;
   void advance(JobRound& round, jobs::Job job) override;
+  void abort(JobRound& round, jobs::Job job, const std::string& error) override;
+  [[nodiscard]] std::string describe_failure(const jobs::Job& job,
+                                             const std::string& error) const override;
   void end_round(JobRound& round) override;
   void announce_end(const jobs::Job& job) const override;
 
@@ -63,10 +56,7 @@ class SnapshotCoordinator final : public JobKind {
   };
 
   void search_returned_hosts(JobRound& round) const;
-  [[nodiscard]] bool wait_for_conflicting_job(const Step& step);
-  // Returns true if `state` has a wait reason. It also fails the job if that reason is permanent,
-  // or if the job has waited for longer than `limit`.
-  [[nodiscard]] bool wait_or_fail(Step& step, const Assignment& state, Duration limit);
+  void await_deletion(Step& step, bool is_canceled);
   void begin_job(Step& step);
   void begin_tasks(Step& step, const Assignment& assignment);
   [[nodiscard]] jobs::Task make_task(const Step& step, int index) const;
@@ -86,8 +76,6 @@ class SnapshotCoordinator final : public JobKind {
   std::shared_ptr<const SnapshotCatalog> for_planner_;   // JobDemands::snapshots
   std::map<ResourceName, std::set<HostId>> unsearched_;  // See read_unsearched_hosts().
   bool is_search_due_ = false;  // The last plan has seen that one of those hosts has reported.
-  // A copy of the catalog for stop_and_fail(). It is empty unless a rollback is in progress.
-  election::Catalog catalog_;
 };
 
 }  // namespace cierzo

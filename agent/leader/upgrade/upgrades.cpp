@@ -130,8 +130,7 @@ void Upgrades::begin_round(JobRound& round) {
 
 std::optional<upgrade::Decision> Upgrades::decide(JobRound& round, const jobs::Job& job) {
   if (std::exchange(timed_job_, job.id()) != job.id()) timers_ = {};
-  const std::string canceled =
-      job.cluster() == deps_.cluster_id ? jobs_.cancel_reason(job) : "the cluster was recovered";
+  const std::string canceled = jobs_.cancel_reason(job);
   // The end of a canceled job needs no plan.
   if (!canceled.empty()) return upgrade::decide(collect_facts(round.jobs), job, canceled, timers_);
   const election::Members members = deps_.election->members();

@@ -36,19 +36,15 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
   return job.has_request() && !has_ended(job.state());
 }
 
-[[nodiscard]] inline bool boots_test_vms(const jobs::Job& job) {
-  return job.kind() == jobs::VERIFY || job.has_rehearsal();
+// True if the job has ended early because a user has canceled it. That is no fault.
+[[nodiscard]] inline bool was_canceled(const jobs::Job& job) {
+  return job.state() == jobs::FAILED && !job.canceled().empty();
 }
 
 // True if the job still needs that temporary resource.
 [[nodiscard]] inline bool uses_temporary_resource(const jobs::Job& job, const std::string& name) {
   return (job.kind() == jobs::BUILD ? job.resource() : job.selftest().resource()) == name &&
          (job.state() == jobs::WAITING || job.state() == jobs::RUNNING);
-}
-
-// True if the job changes or copies that resource.
-[[nodiscard]] inline bool concerns(const jobs::Job& job, const std::string& resource) {
-  return !resource.empty() && (job.resource() == resource || job.clone().source() == resource);
 }
 
 // Returns "backup", "verify" and so on.

@@ -401,7 +401,8 @@ TEST_F(BackupJobs, VolumesAreNotFetchedToAHostWithoutTheirRootDisk) {
   job.mutable_parts(0)->set_volumes_only(true);
   const Assignment assignment = assign_job(state, job);
   EXPECT_TRUE(assignment.permanent);
-  EXPECT_TRUE(assignment.wait_reason.ends_with("end the maintenance first"))
+  EXPECT_TRUE(
+      assignment.wait_reason.ends_with("end the maintenance first: agentctl maintenance off"))
       << assignment.wait_reason;
 }
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/conflicts.hpp"
 #include "agent/leader/rehearsal/assignment.hpp"
 #include "agent/leader/snapshots/coordinator.hpp"
 #include "resources/desired/desired.hpp"
@@ -219,10 +220,14 @@ TEST_F(CloneJobs, TheReplicaSuppliesASnapshotIfTheHostOfTheDiskIsFull) {
 
 TEST_F(CloneJobs, ABackupOfTheSourceTakesTurnsWithIt) {
   const jobs::Job backup = leader_->backups().make_job("b", jobs::BACKUP, "shop", "nas");
-  EXPECT_TRUE(excludes_each_other(job_, backup));
-  EXPECT_TRUE(excludes_each_other(backup, job_));
+  const auto waits_for = [](const jobs::Job& job, jobs::Job other) {
+    other.set_state(jobs::RUNNING);
+    return find_awaited_job(job, {{other.id(), other}}) != nullptr;
+  };
+  EXPECT_TRUE(waits_for(job_, backup));
+  EXPECT_TRUE(waits_for(backup, job_));
   job_.mutable_clone()->set_source("bank");
-  EXPECT_FALSE(excludes_each_other(job_, backup));
+  EXPECT_FALSE(waits_for(job_, backup));
 }
 
 using ImageDeletionJobs = CloneJobs;
@@ -383,7 +388,7 @@ TEST_F(RehearsalJobs, DoesNotDelayARestore) {
   restore.mutable_backup();
   commit({{job_key(restore.id()), restore.SerializeAsString()}});
   run();
-  expect_failure("the restore job 0000000b replaces its data");
+  expect_failure("it gave way to the restore job 0000000b");
 }
 
 TEST_F(RehearsalJobs, NamesWhatCannotBeCopiedOrIsolated) {

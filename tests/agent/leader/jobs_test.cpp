@@ -209,7 +209,7 @@ TEST_F(Jobs, ACanceledTaskThatStillSucceedsIsReportedAsSucceeded) {
 TEST_F(Jobs, TwoJobsOfOneImageRunInTurn) {
   begin_build("b");
   begin_build("a");
-  EXPECT_EQ(leader_->progress(job("a")).message(), "waiting for the earlier job b to end");
+  EXPECT_EQ(leader_->progress(job("a")).message(), "waiting for the build job b");
   EXPECT_EQ(starts_, 1);
   tasks_["b.0"].set_state(jobs::FAILED);
   complete_deletion("build-b");

@@ -120,7 +120,7 @@ def test_no_write_is_lost_through_restarts_reboots_and_a_power_cut(cluster):
         client = subprocess.Popen(cluster.agentctl_command(first, "host", "upgrade", "--yes"),
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         restart_agent_in_program(second, signal.SIGKILL)
-        assert "is already upgrading" in refusal(cluster, "node3", "--yes")
+        assert "has not ended" in refusal(cluster, "node3", "--yes")
 
         third.power_cut()
         second.run("touch", "/run/go-on")
