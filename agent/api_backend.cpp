@@ -59,6 +59,16 @@ std::string describe_dropped_packets(const FilterReport& filter) {
          "set allowed_addresses in its manifest";
 }
 
+std::set<InstanceName> list_instance_names(const Desired& desired) {
+  std::set<InstanceName> names;
+  const auto add = [&](const DesiredResource& resource) {
+    for (const Instance* vm : resource.instances_and_surplus()) names.insert(vm->name);
+  };
+  for (const auto& [name, resource] : desired.resources()) add(resource);
+  for (const auto& [name, quarantined] : desired.quarantined()) add(quarantined.desired);
+  return names;
+}
+
 }  // namespace
 
 std::vector<api::HostRow> ApiBackend::host_rows() const {
@@ -71,6 +81,8 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
   const HostMaintenance maintenance =
       leader ? leader->desired().maintenance() : maintenance_of(node_.local_view());
   const std::vector<HostFacts> all = parts_.hosts.all_hosts();
+  const std::set<InstanceName> declared =
+      leader ? list_instance_names(leader->desired()) : std::set<InstanceName>{};
   for (const HostFacts& facts : all) {
     const election::Member* member = node_.members().find(facts.id);
     const Report* report = leader ? leader->report_of(facts.id) : nullptr;
@@ -125,6 +137,11 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (leader)
       add(api::HostReason::undeclared_vms,
           describe_kept_vms(facts.id, leader->kept_after_recovery()));
+    // The host is healthy meanwhile, because the leader stops such a VM by itself.
+    if (report != nullptr && facts.state != HostState::lost) {
+      add_reason(row, api::HostReason::undeclared_vms,
+                 describe_leftover_vms(report->instances, declared, leader->kept_after_recovery()));
+    }
     if (report != nullptr && facts.state == HostState::online) {
       for (const NetworkState& state : leader->network_states(facts.id, all)) {
         add(api::HostReason::network_fault, describe_network(state));

@@ -82,7 +82,7 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
   void test_addresses(const election::Member& changed,
                       std::function<void(AddressVerdict)> done) override;
   void hand_over(HostId successor) override { parts_.election.hand_over(successor); }
-  Stamp stored_stamp() const override { return node_.local_view().stamp; }
+  const election::Catalog& stored_catalog() const override { return node_.local_view(); }
   std::optional<election::RecoveryRefusal> check_recovery(
       const std::set<HostId>& lost) const override {
     return node_.recovery_refusal(now(), lost);

@@ -133,7 +133,7 @@ class LocalHost {
   virtual void hand_over(HostId successor) = 0;
   // Recovery of the cluster from the catalog that this host has stored.
   // (rule 22: bootstrap and recovery)
-  [[nodiscard]] virtual Stamp stored_stamp() const = 0;
+  [[nodiscard]] virtual const election::Catalog& stored_catalog() const = 0;
   [[nodiscard]] virtual std::optional<election::RecoveryRefusal> check_recovery(
       const std::set<HostId>& lost) const = 0;
   virtual void recover(const election::Recovery& recovery) = 0;

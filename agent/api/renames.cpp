@@ -159,21 +159,6 @@ std::vector<Rename> admit_renames(Declarations& request, Desired& desired, Clust
   return renames;
 }
 
-std::vector<std::string> find_jobs_in_the_way(const std::vector<Rename>& renames,
-                                              const JobRecords& jobs) {
-  std::vector<std::string> errors;
-  for (const Rename& rename : renames) {
-    for (const auto& [id, job] : jobs) {
-      if (rename.from == rename.to || !concerns(job, rename.from.value) || has_ended(job.state()))
-        continue;
-      errors.push_back(rename.from.value + " cannot be renamed during its " +
-                       kind_name(job.kind()) + " job; wait for that: agentctl job show --wait " +
-                       id);
-    }
-  }
-  return errors;
-}
-
 std::vector<election::CatalogChange> rename_in_catalog(const election::Catalog& catalog,
                                                        const Rename& rename,
                                                        const std::vector<DesiredResource>& stored,

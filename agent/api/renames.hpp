@@ -20,10 +20,6 @@ namespace cierzo::api {
                                                 std::vector<std::string>& errors,
                                                 std::vector<std::string>& warnings);
 
-// Returns an error for each unfinished job of a resource that is to be renamed.
-[[nodiscard]] std::vector<std::string> find_jobs_in_the_way(const std::vector<Rename>& renames,
-                                                            const JobRecords& jobs);
-
 // Returns the changes that make the catalog's other entries follow a rename. The caller adds the
 // resource itself. `stored` is the result of admit_renames(), and `backups` is the former name as
 // the backups of this cluster that exist by now have it.

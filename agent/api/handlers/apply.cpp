@@ -14,6 +14,7 @@
 #include "agent/api/handlers/composer.hpp"
 #include "agent/api/handlers/cost.hpp"
 #include "agent/api/handlers/labs.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/renames.hpp"
 #include "agent/api/route_table.hpp"
@@ -175,6 +176,22 @@ struct Admission {
   std::optional<ApiResponse> data_refusal{};  // Why the request may not give up its data.
   // The records of deletions, of restores of volumes, and of snapshots that a recovery has found.
   std::vector<election::CatalogChange> undo_changes{};
+
+  // Returns what the request does that an open job could mind.
+  [[nodiscard]] std::vector<Intent> list_intents() const {
+    std::vector<Intent> intents;
+    for (const Rename& rename : renames) {
+      if (rename.from != rename.to)
+        intents.push_back({.uses = Use::renames, .resource = rename.from.value});
+    }
+    for (std::size_t i = 0; i < made.resources.size(); ++i) {
+      const DesiredResource& after = made.resources[i];
+      if (const DesiredResource* before = desired.find(after.resource->name))
+        intents.append_range(
+            intents_of_change(*before, after, cluster, made.changes[i].disruptive()));
+    }
+    return intents;
+  }
 
   // A quarantined resource keeps its names, addresses and disks, so it is compared like any other.
   // It must not be part of the plans that follow.
@@ -537,8 +554,7 @@ Verdict store_declared(const Admission& admission, const election::Catalog& comm
   Verdict verdict(ApiResponse{200, to_json(accepted)});
   for (auto& [key, value] : values) verdict.changes.push_back({key, std::move(value)});
   if (renamed)
-    verdict.also_read = {disk_prefix, outputs_prefix, api_token_prefix, snapshot_key({}),
-                         job_key({})};
+    verdict.also_read = {disk_prefix, outputs_prefix, api_token_prefix, snapshot_key({})};
   if (admission.names_new_image) verdict.also_read.push_back(job_key({}));
   verdict.also_read.push_back(backup_history_key({}));
   return verdict;
@@ -644,14 +660,18 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
     const std::string cost = find_excessive_cost(admission.cluster, admission.made.resources);
     if (!cost.empty()) return refused(refusal, {cost});
   }
-  const PlanView view = preview_admitted(admission, catalog);
+  const std::vector<Intent> intents = admission.list_intents();
+  const JobMeeting met = meet_open_jobs(intents, admission.jobs, refusal);
+  if (!met) return met.error();
+  PlanView view = preview_admitted(admission, catalog);
+  append(*view.mutable_warnings(), *met);
   if (admission.dry_run) return ApiResponse{200, to_json(view)};
-  if (auto busy = find_jobs_in_the_way(admission.renames, admission.jobs); !busy.empty())
-    return refused(refusal, busy);
   ApplyAnswer accepted = accepted_answer();
   *accepted.mutable_warnings() = view.warnings();
   *accepted.mutable_changes() = view.changes();
-  return store_declared(admission, catalog, accepted);
+  Verdict verdict = store_declared(admission, catalog, accepted);
+  if (!intents.empty() && !verdict.changes.empty()) verdict.also_read.push_back(job_key({}));
+  return verdict;
 }
 
 // The questions leave the child in the message that takes them to the hosts.

@@ -4,9 +4,10 @@
 #include <algorithm>
 
 #include "agent/api/child.hpp"
-#include "agent/api/deletion/review.hpp"
 #include "agent/api/handlers/admission.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/collisions.hpp"
+#include "agent/api/jobs/restore_decision.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/leader/backup/assignment.hpp"
@@ -17,12 +18,10 @@
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/backup/rename.hpp"
-#include "resources/backup/restore_plan.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/quarantine.hpp"
-#include "resources/lab/expiry.hpp"
 #include "resources/schema/new_vm/copy_addresses.hpp"
 
 namespace cierzo::api {
@@ -308,31 +307,6 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
 
 // ---- Restore
 
-// Returns the instances whose disks the backup has, under the names of the restored resource.
-std::vector<InstanceName> saved_instances(const backup::Listed& listed,
-                                          const RestoredNames& restored) {
-  std::vector<InstanceName> names;
-  for (const std::string& instance : listed.instances())
-    names.push_back(value_or(restored, {instance}, {instance}));
-  return names;
-}
-
-// Instances with empty disks could overwrite the restored one, or the backups that they still need.
-std::string describe_partial_restore(const std::string& resource) {
-  return resource + " stays stopped; restore its other instances, and then run: agentctl start " +
-         resource;
-}
-
-bool has_run(const ClusterState& cluster, const DesiredResource& desired) {
-  const StateIndex index(cluster);
-  return std::ranges::any_of(desired.instances, [&](const Instance& instance) {
-    const Copies copies = index.copies(instance);
-    const auto record = cluster.disk_records.find(instance.name);
-    return !copies.live.empty() || !copies.disks.empty() ||
-           (record != cluster.disk_records.end() && record->second.host != HostId{});
-  });
-}
-
 // Returns a hint if `name` is a role or a seat, or else an empty string.
 std::string single_instance_hint(const std::string& name) {
   const std::size_t slash = name.find('/');
@@ -340,233 +314,43 @@ std::string single_instance_hint(const std::string& name) {
   return "name a resource or one of its instances; see: agentctl status " + name.substr(0, slash);
 }
 
-// What the child process needs to decide a restore. Whoever can write to the repository has chosen
-// the declaration, so the agent itself never expands it.
-struct RestoreInput {
-  BackupRequest request;
-  jobs::Status found;  // The status lists one backup.
-  BackupAnswer rows;   // The rows of the backup in `found`.
-  jobs::Job job;       // Without what follows from the backup.
-  bool has_job;        // An earlier request has stored it.
-  ClusterState cluster;
-  std::set<std::string> repositories;
-  OperatorAllowances allowed;
-  Role role;
-  std::int64_t now;
-  ClusterAddresses addresses;
-  BackupRecords backups;
-};
+using MakeRestoreInput = std::function<RestoreInput(Leader&)>;
 
-// `next` is a job or, if the answer is `pending`, the JSON that declares the resource.
-Verdict restore_verdict(const BackupAnswer& answer, std::string next) {
-  Verdict verdict(ApiResponse{200, to_json(answer)});
-  verdict.next = std::move(next);
-  return verdict;
+// Stores a resource that does not exist yet together with its restore, and answers with the job.
+void restore_as_new(const Call& call, RestoreInput input, std::string declaration, Time give_up) {
+  Call inner = call;
+  inner.answer = call.guard([call, id = input.job.id()](const ApiResponse& response) {
+    if (response.status != 200) return call.answer(response);
+    const Leader* leader = call.cluster.active_leader();
+    const jobs::Job* job = leader ? find_value(leader->jobs().records(), id) : nullptr;
+    if (job == nullptr) return answer_pending(call);
+    auto answer = std::get<BackupAnswer>(from_json<BackupAnswer>(response.body));
+    *answer.mutable_job() = job_row(*leader, *job);
+    call.reply(answer);
+  });
+  admit_composed(inner,
+                 std::bind_front(declare_and_restore, std::move(input), std::move(declaration)),
+                 false, give_up);
 }
 
-// Declares the resource as stopped. The repeated request then finds it, and restores its disks.
-Verdict declare_restored(const RestoreInput& input, const DesiredResource& source,
-                         BackupAnswer answer) {
-  Resource resource = *source.resource;
-  resource.ensure = Ensure::stopped;
-  if (resource.backup && !input.repositories.contains(resource.backup->repository))
-    resource.backup->repository = answer.backups(0).repository();
-  Declarations declarations;
-  declarations.types[resource.type_digest] = source.type->files;
-  declarations.resources.push_back(std::move(resource));
-  answer.set_pending(true);
-  return restore_verdict(answer, to_request_json(to_request(declarations)));
-}
-
-// Anyone who can write to the repository may have chosen the declaration, so even an admin must
-// accept what it takes from the hosts. The digest ties the consent to what was listed.
-std::optional<ApiResponse> refuse_host_access(const RestoreInput& input,
-                                              const DesiredResource& source,
-                                              const std::string& id) {
-  const HostAccess access = find_host_access(source, nullptr, input.allowed);
-  std::string keys;
-  std::vector<std::string> uses;
-  for (const auto& [key, text] : access) {
-    append_part(keys, key);
-    uses.push_back("the backup uses " + text);
-  }
-  const std::string digest = sha256(keys).substr(0, 16);
-  const bool is_admin = input.role == Role::admin;
-  if (access.empty() || (is_admin && input.request.accept() == digest)) return std::nullopt;
-  const bool is_import = has_only_import_accesses(access);
-  const std::string what = is_import ? " is of an imported VM, which needs an admin's consent"
-                                     : " uses files, devices or programs of the hosts";
-  const std::string condition = is_import ? "if that import belongs to this resource"
-                                          : "if you trust all of that as you trust root";
-  return failure(is_admin ? 409 : 403, "backup " + id + what + "; nothing was changed",
-                 is_admin ? condition + ", add: --accept " + digest : "ask an admin to restore it",
-                 uses);
-}
-
-Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
-                     const DesiredResource& target, const backup::Listed& listed,
-                     const RestoredNames& names, BackupAnswer answer) {
-  const BackupRequest& request = input.request;
-  const std::string& name = target.resource->name.value;
-  const bool is_copy = name != request.resource();
-  const bool moves = !request.addresses().empty() || !request.first_address().empty();
-  // The advice names the backup, because following it may make a newer one.
-  const std::string& only = request.instance();
-  const std::string restore = "agentctl backup restore ";
-  const std::string which = " --repo " + answer.backups(0).repository() + " --id " + listed.id();
-  const std::string command = restore + (only.empty() ? request.resource() : only) + which;
-  const std::string elsewhere = "to restore a copy: " + restore + request.resource() + which +
-                                " --as NAME --first-address ADDRESS";
-  jobs::Job job = input.job;
-  if (input.has_job) return restore_verdict(answer, job.SerializeAsString());
-  const bool is_new = target.resource->ensure == Ensure::stopped && !has_run(input.cluster, target);
-  if (request.name() == request.resource() && !is_new) {
-    return refused("resource " + name + " already exists", {},
-                   "choose another name for the copy, or leave out --as to replace its disks");
-  }
-  if (is_copy && !is_new) {
-    return refused("resource " + name + " already exists", {},
-                   "choose another name, or delete it first: agentctl delete " + name);
-  }
-  if (auto refusal = refuse_if_protected(*target.resource); refusal && !is_new) return *refusal;
-  if (auto refusal = refuse_end_of_only_copy(input.cluster, target, {only})) return *refusal;
-  const auto is_in_target = [&](const Instance& vm) {
-    const Instance* same = find_instance_or_surplus(target, vm.name);
-    return same && choose_address(interfaces_of(*same)) == choose_address(interfaces_of(vm));
-  };
-  if (moves && !std::ranges::all_of(source.instances, is_in_target))
-    return refused(name + " exists with other addresses", {}, elsewhere);
-  // This comes before the plan, whose remedies replace disks for the sake of this backup.
-  if (answer.backups(0).other_cluster() && !is_new && request.id().empty()) {
-    return refused("this cluster has no backup of " + name + ", but another one has: " +
-                       describe_cluster(listed.cluster(), listed.origin()),
-                   {}, "to restore that, use --id " + listed.id());
-  }
-  std::vector<InstanceName> saved = saved_instances(listed, names);
-  if (!only.empty() && std::ranges::count(saved, only, &InstanceName::value) == 0) {
-    return not_found("backup " + listed.id() + " has no disks of " + only + ", only of " +
-                         manifests::join(saved, ", ", &InstanceName::value),
-                     "see: agentctl backup list " + only);
-  }
-  if (!only.empty()) saved = {InstanceName{only}};
-  const RestorePlan plan = plan_restore(source, target, saved, is_new, !only.empty());
-  if (!plan.refusal.empty()) {
-    const bool has_remedy = !plan.remedy.empty() && !is_copy;
-    return refused(
-        plan.refusal, {},
-        (has_remedy ? plan.remedy + ", and then run `" + command + "`. Or, " : "") + elsewhere);
-  }
-  job.set_resource(name);
-  job.mutable_backup()->set_source(request.resource());
-  job.mutable_backup()->set_id(listed.id());
-  const bool is_partial = !only.empty() || !listed.only_instance().empty();
-  if (is_new && is_partial) answer.add_warnings(describe_partial_restore(name));
-  job.mutable_backup()->set_start(is_new && !is_partial &&
-                                  describe_expiry(*target.resource, input.now).empty());
-  for (const std::string& instance_name : listed.instances()) {
-    const std::string instance = value_or(names, {instance_name}, {instance_name}).value;
-    if (!includes_instance(job, instance)) continue;
-    backup::Part& part = *job.add_parts();
-    part.set_source(instance_name);
-    part.set_instance(instance);
-    part.set_volumes_only(plan.volumes_only.contains({part.instance()}));
-    part.set_keeps_volumes(plan.kept_volumes.contains({part.instance()}));
-  }
-  append(*answer.mutable_warnings(), plan.left_out);
-  answer.set_created(is_new);
-  answer.set_message(answer.message() + " will replace the disks of " +
-                     manifests::join(job.parts(), ", ", &backup::Part::instance) +
-                     (target.resource->ensure == Ensure::running ? ", which will restart" : "") +
-                     "; the current disks will be retained");
-  const DataReview data(input.cluster, input.backups, input.now);
-  for (const backup::Part& part : job.parts()) {
-    const Instance& instance = *find_instance(target, part.instance());
-    DiskNames replaced = list_disks_of(instance);
-    if (part.volumes_only()) replaced.erase("");
-    for (const std::string& kept : value_or(plan.kept_volumes, instance.name)) replaced.erase(kept);
-    if (!is_new) *answer.mutable_message() += "\n" + data.describe(instance, replaced);
-  }
-  return restore_verdict(answer, job.SerializeAsString());
-}
-
-Verdict decide_restore(const RestoreInput& input, const election::Catalog&) {
-  const BackupRequest& request = input.request;
-  std::string error;
-  const auto stored = from_declaration(input.found.declaration(), error);
-  if (!stored || input.found.backups().empty())
-    return refused("the declaration in the backup cannot be read: " + error, {});
-  const backup::Listed& listed = input.found.backups(0);
-  Resource resource = *stored->resource;
-  // The resource may have been renamed since the backup.
-  if (resource.name.value != listed.resource())
-    resource.former_names.push_back(std::exchange(resource.name, {listed.resource()}));
-  const Renaming renaming{request.name(),
-                          {request.addresses().begin(), request.addresses().end()},
-                          request.first_address()};
-  const DesiredResource* target =
-      input.cluster.find_desired({request.name().empty() ? listed.resource() : request.name()});
-  error = target ? rename_resource(resource, *stored->type, renaming)
-                 : rename_to_free_addresses(resource, *stored->type, renaming, input.addresses,
-                                            input.cluster);
-  if (!error.empty()) return invalid_fields({{"first_address", error}}, copy_address_advice, 409);
-  if (target != nullptr) {
-    match_vm_names_to_target(resource, *target->resource, !input.rows.backups(0).other_cluster());
-  }
-  const DesiredResource source =
-      make_desired(std::make_shared<const Resource>(resource), stored->type);
-  const RestoredNames names = restored_names(*stored, source);
-
-  BackupAnswer answer = input.rows;
-  answer.set_message("backup " + listed.id() + " of " + answer.backups(0).created_at());
-  if (listed.verification_failed()) answer.add_warnings("this backup failed its last verification");
-  if (answer.backups(0).other_cluster()) {
-    answer.add_warnings(
-        "another cluster made this backup: " + describe_cluster(listed.cluster(), listed.origin()) +
-        "; make sure that its VMs no longer run with the same addresses");
-  }
-  if (target != nullptr) return restore_into(input, source, *target, listed, names, answer);
-  if (const std::string warning = describe_link_down_warning(source); !warning.empty())
-    answer.add_warnings(warning);
-  if (auto refusal = refuse_host_access(input, source, listed.id())) return *refusal;
-  const std::string expired = describe_expiry(resource, input.now);
-  if (!expired.empty())
-    answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
-  append(*answer.mutable_warnings(),
-         plan_restore(source, source, saved_instances(listed, names), true).left_out);
-  if (!listed.only_instance().empty())
-    answer.add_warnings(describe_partial_restore(resource.name.value));
-  answer.set_created(true);
-  answer.set_message(answer.message() + " will be restored as the new resource " +
-                     resource.name.value + " with the addresses " +
-                     manifests::join(source.instances, ", ", [](const Instance& instance) {
-                       if (!instance.address.empty()) return instance.address;
-                       return std::string(can_have_address(instance) ? "dhcp" : "unmanaged");
-                     }));
-  return declare_restored(input, source, answer);
-}
-
-void finish_restore(const Call& call, bool dry_run, Time give_up, Leader& leader, Verdict verdict) {
+void finish_restore(const Call& call, const MakeRestoreInput& make_input, bool dry_run,
+                    Time give_up, Leader& leader, Verdict verdict) {
   if (verdict.response.status != 200) return call.answer(verdict.response);
   auto answer = std::get<BackupAnswer>(from_json<BackupAnswer>(verdict.response.body));
+  if (answer.pending() && !dry_run)
+    return restore_as_new(call, make_input(leader), std::move(verdict.next), give_up);
   if (answer.pending()) {
     answer.clear_pending();
     Call inner = call;
-    inner.answer = [call, dry_run, answer](const ApiResponse& response) {
-      if (response.status != 200) return call.answer(response);
-      dry_run ? call.reply(answer) : answer_pending(call);
+    inner.answer = [call, answer](const ApiResponse& response) {
+      response.status == 200 ? call.reply(answer) : call.answer(response);
     };
-    return admit_declarations(inner, std::move(verdict.next), dry_run, give_up);
+    return admit_declarations(inner, std::move(verdict.next), true, give_up);
   }
   if (dry_run) return call.reply(answer);
   jobs::Job job;
   if (!job.ParseFromString(verdict.next))
     return call.answer(refused("the backup has a name that is not valid", {}));
-  // Another job may have been made meanwhile.
-  const jobs::Job newest = leader.jobs().make_job(job.id(), jobs::RESTORE);
-  job.set_number(newest.number());
-  job.set_sequence(newest.sequence());
-  for (backup::Part& part : *job.mutable_parts())
-    part.set_disk_id(call.host.random_id().substr(0, 8));
   submit_backup_job(call, leader, job, answer);
 }
 
@@ -580,16 +364,10 @@ bool accept_guest_path(const Call& call, const std::string& path, const std::str
   return false;
 }
 
-// Answers the call if a job is using the repository.
-bool is_repository_idle(const Call& call, Leader& leader, const std::string& name) {
-  for (const auto& [id, job] : leader.jobs().records()) {
-    if (job.backup().repository() != name || has_ended(job.state()) || job.state() == jobs::WAITING)
-      continue;
-    call.answer(refused("job " + id + " is using repository " + name, {},
-                        "wait for it, or run: agentctl job cancel " + id));
-    return false;
-  }
-  return true;
+// Returns what the removal of the repository would do to the open jobs.
+JobMeeting meet_jobs_of_repository(const Leader& leader, const std::string& name) {
+  return meet_open_jobs({{.uses = Use::removes_repository, .object = name}},
+                        leader.jobs().records(), "repository " + name + " is in use");
 }
 
 }  // namespace
@@ -624,7 +402,8 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
     answer.set_password(repository->password());
     return call.reply(answer);
   }
-  if (!is_repository_idle(call, leader, name)) return;
+  if (const JobMeeting met = meet_jobs_of_repository(leader, name); !met)
+    return call.answer(met.error());
   if (change.dry_run())
     return call.reply(backup_answer("all locks of repository " + name + " would be removed"));
   if (await_success(call, leader, make_query(jobs::UNLOCK, *repository, change.request_id())))
@@ -634,19 +413,21 @@ void change_repository(const Call& call, Leader& leader, const RepositoryChange&
 void remove_repository(const Call& call, Leader& leader, const BackupRequest& request) {
   const std::string& name = request.repository();
   const backup::Repository* repository = find_repository(call, leader, name);
-  if (repository == nullptr || !is_repository_idle(call, leader, name)) return;
+  if (repository == nullptr) return;
+  const JobMeeting met = meet_jobs_of_repository(leader, name);
+  if (!met) return call.answer(met.error());
   if (const auto users = users_of(leader, name); !users.empty()) {
     return call.answer(refused(manifests::join(users, ", ") + " is backed up to " + name, {},
                                "change `backup` in the manifest first"));
   }
-  if (request.dry_run()) {
-    return call.reply(backup_answer("repository " + name +
-                                    " would be removed; its backups would remain at " +
-                                    repository->url()));
-  }
-  store_changes(call, {{repository_key(name), std::nullopt}},
-                to_json(backup_answer("repository " + name +
-                                      " was removed; its backups remain at " + repository->url())));
+  BackupAnswer answer =
+      backup_answer("repository " + name +
+                    (request.dry_run() ? " would be removed; its backups would remain at "
+                                       : " was removed; its backups remain at ") +
+                    repository->url());
+  append(*answer.mutable_warnings(), *met);
+  if (request.dry_run()) return call.reply(answer);
+  store_changes(call, {{repository_key(name), std::nullopt}}, to_json(answer));
 }
 
 void probe_repository(const Call& call, Leader& leader, const BackupRequest& request) {
@@ -734,7 +515,8 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
     return answer_failed_query(call, leader, *repository, request, found->message(),
                                single_instance_hint(request.resource()));
   }
-  const auto prepare = [call, request, found, from = repository->name()](Leader& now) -> Decide {
+  const MakeRestoreInput make_input = [call, request, found,
+                                       from = repository->name()](Leader& now) {
     const jobs::Job job = job_of(call, now, jobs::RESTORE, request, from);
     RestoreInput input{request,
                        *found,
@@ -747,15 +529,20 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                        call.request.identity.role,
                        now.wall_seconds(),
                        call.cluster.addresses(),
-                       now.backups().records()};
+                       now.backups().records(),
+                       call.host.random_id()};
     add_rows(now, from, *found, input.rows);
     for (const auto& [name, known] : now.backups().records().repositories)
       input.repositories.insert(name);
-    return std::bind_front(decide_restore, std::move(input));
+    return input;
+  };
+  const auto prepare = [make_input](Leader& now) -> Decide {
+    return [input = make_input(now)](const election::Catalog&) { return decide_restore(input); };
   };
   const Time give_up = call.executor.now() + planning_limit;
-  decide_in_child(call, {Lane::change, give_up, prepare,
-                         std::bind_front(finish_restore, call, request.dry_run(), give_up)});
+  decide_in_child(call,
+                  {Lane::change, give_up, prepare,
+                   std::bind_front(finish_restore, call, make_input, request.dry_run(), give_up)});
 }
 
 void begin_extraction(const Call& call, Leader& leader, const BackupRequest& request) {

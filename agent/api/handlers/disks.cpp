@@ -6,9 +6,11 @@
 #include "agent/api/deletion/review.hpp"
 #include "agent/api/deletion/undo.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
@@ -101,6 +103,12 @@ void record_decision(const Call& call, Leader& leader, const DiskRequest& reques
       return call.reply(answer_of(name.value, ChangeKind::unchanged, decision.text));
     case DiskDecision::Outcome::changed:
       break;
+  }
+  // Abandoning and promoting a disk stay possible, because a job may be waiting for them.
+  if (change == ChangeKind::restored) {
+    const Intent intent{Use::swaps_disk, decision.record.resource.value, name.value};
+    if (const JobMeeting met = meet_open_jobs({intent}, leader.jobs().records()); !met)
+      return call.answer(met.error());
   }
   ApplyAnswer accepted = answer_of(name.value, change, decision.text);
   const DesiredResource* desired = leader.desired().find(decision.record.resource);
@@ -215,6 +223,11 @@ void locate_retained_disk(const Call& call, Leader& leader, const Located& then)
   for (const HostView& host : cluster.hosts) {
     const RetainedDisk* disk = find_retained(&host, asked->id());
     if (disk == nullptr || disk->instance.value != asked->instance()) continue;
+    if (const JobMeeting met =
+            meet_open_jobs({{.uses = Use::purges_disk, .object = disk->id}},
+                           leader.jobs().records(), "disk " + disk->id + " was not deleted");
+        !met)
+      return call.answer(met.error());
     if (is_restoring(cluster, *disk)) {
       return call.answer(refused("disk " + disk->id + " is being restored", {}));
     }

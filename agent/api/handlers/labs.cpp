@@ -11,7 +11,9 @@
 #include "agent/api/child.hpp"
 #include "agent/api/deletion/review.hpp"
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/leader/jobs/coordinator.hpp"
 #include "agent/login/urls.hpp"
 #include "agent/runtime/clock.hpp"
 #include "manifests/join.hpp"
@@ -59,7 +61,8 @@ std::vector<SeatCapacity> capacity_of(const ClusterState& cluster,
 }
 
 Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
-                     const std::set<std::string>& seats, const DataReview& data, bool dry_run) {
+                     const std::set<std::string>& seats, const DataReview& data,
+                     const JobRecords& jobs, bool dry_run) {
   if (seats.empty()) return usage("no seat was given");
   if (auto refusal = refuse_if_protected(*lab.resource)) return *refusal;
   for (const std::string& seat : seats) {
@@ -70,6 +73,8 @@ Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
   Verdict verdict;
   for (const Instance& instance : lab.instances) {
     if (!seats.contains(instance.seat)) continue;
+    const Intent intent{Use::swaps_disk, instance.resource.value, instance.name.value};
+    if (const JobMeeting met = meet_open_jobs({intent}, jobs); !met) return met.error();
     const DiskDecision decision = request_reset(cluster, instance);
     if (decision.outcome != DiskDecision::Outcome::changed) {
       return refused(decision.text, {}, decision.next);
@@ -80,6 +85,7 @@ Verdict decide_reset(const ClusterState& cluster, const DesiredResource& lab,
     if (!dry_run) verdict.changes.push_back(store_disk_record(decision.record));
   }
   verdict.response.body = to_json(accepted);
+  verdict.also_read = {job_key({})};
   return verdict;
 }
 
@@ -180,14 +186,14 @@ void reimage_seats(const Call& call, Leader&, const ReimageRequest& request) {
   const auto prepare = [call, seats, dry_run = request.dry_run()](Leader& leader) -> Decide {
     const DesiredResource* found = find_lab(call, leader);
     if (found == nullptr) return nullptr;
-    return
-        [lab = *found, cluster = leader.cluster(), seats, dry_run, client = call.request.identity,
-         now = leader.wall_seconds()](const election::Catalog& catalog) -> Verdict {
-          const BackupRecords backups = read_backup_records(catalog);
-          const DataReview data(cluster, backups, now);
-          if (auto refusal = data.check_token_quota(lab, client)) return *refusal;
-          return decide_reset(cluster, lab, seats, data, dry_run);
-        };
+    return [lab = *found, cluster = leader.cluster(), seats, dry_run,
+            client = call.request.identity, now = leader.wall_seconds(),
+            jobs = leader.jobs().records()](const election::Catalog& catalog) -> Verdict {
+      const BackupRecords backups = read_backup_records(catalog);
+      const DataReview data(cluster, backups, now);
+      if (auto refusal = data.check_token_quota(lab, client)) return *refusal;
+      return decide_reset(cluster, lab, seats, data, jobs, dry_run);
+    };
   };
   const std::string message =
       call.target.name + ": resetting the seats of " + manifests::join(seats, ", ");

@@ -4,7 +4,9 @@
 
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/route_table.hpp"
+#include "agent/cluster/backup_records.hpp"
 #include "agent/cluster/membership.hpp"
+#include "agent/leader/jobs/conflicts.hpp"
 #include "manifests/join.hpp"
 
 namespace cierzo::api {
@@ -51,6 +53,37 @@ bool names_unknown_host(const RecoverRequest& request, const election::Members& 
          });
 }
 
+// Lists the jobs that the recovery ends, and returns the changes that withdraw their orders to
+// replace a disk. The catalog may be old, so such an order may have been carried out or withdrawn
+// long ago, and would now replace newer data. (rule 39.1: jobs of a former cluster)
+std::vector<election::CatalogChange> end_open_work(const election::Catalog& catalog,
+                                                   RecoverView& view) {
+  const JobRecords records = records_under<jobs::Job>(catalog, job_key(""));
+  const Intent recovery{.uses = Use::recovers};
+  std::set<std::string> fetched;
+  for (const auto& [answer, job] : find_collisions({&recovery, 1}, records)) {
+    const std::string& subject = subject_of(*job);
+    view.add_ended(name_job(*job) + (subject.empty() ? "" : " of " + subject));
+    for (const backup::Part& part : job->parts()) fetched.insert(part.disk_id());
+  }
+  std::vector<election::CatalogChange> changes;
+  for (const CatalogEntry& entry : entries_under(catalog, disk_prefix)) {
+    std::string error;
+    std::optional<DiskRecord> record = decode_record<DiskRecord>(entry.value, error);
+    if (!record) continue;
+    const bool is_restored = !record->restore.empty() && fetched.contains(record->restore);
+    if (!record->reset && !is_restored) continue;
+    if (std::exchange(record->reset, false)) view.add_ended("the reset of " + entry.name);
+    if (is_restored) {
+      record->restore.clear();
+      record->restore_host = {};
+      record->abandoned = false;  // The restore may have given the instance a disk.
+    }
+    changes.push_back(store_disk_record(*record));
+  }
+  return changes;
+}
+
 // Once this host leads, the recovered state is on its disk.
 void answer_when_leading(const Call& call, std::string text, Time give_up) {
   if (call.cluster.active_leader() != nullptr) return call.answer({200, std::move(text)});
@@ -83,12 +116,14 @@ void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   }
   RecoverView view;
   view.set_host(call.host.config().name);
-  view.set_catalog(described(call.host.stored_stamp(), members));
+  view.set_catalog(described(call.host.stored_catalog().stamp, members));
   append(*view.mutable_lost(), judged.lost_names);
   append(*view.mutable_others(), judged.other_names);
+  auto changes = end_open_work(call.host.stored_catalog(), view);
   std::string text = to_json(view);
   if (request.dry_run()) return call.answer({200, std::move(text)});
-  call.host.recover({call.host.random_id(), std::move(judged.members), std::move(judged.lost)});
+  call.host.recover({call.host.random_id(), std::move(judged.members), std::move(judged.lost),
+                     std::move(changes)});
   answer_when_leading(call, std::move(text), call.executor.now() + leads_within);
 }
 

@@ -10,6 +10,7 @@
 #include "agent/api/deletion/undo.hpp"
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/cost.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/manifests/record.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -129,6 +130,23 @@ std::optional<ApiResponse> refuse_unchecked_original(Leader& leader, const Resou
   return refused(why, {});
 }
 
+// Returns what the open jobs mean for a command that sets the resource's state. None refuses that.
+std::vector<std::string> warn_of_jobs(const Leader& leader, const DesiredResource& stored,
+                                      Ensure wanted) {
+  const Resource& resource = *stored.resource;
+  Intent intent{.resource = resource.name.value};
+  if (wanted == Ensure::absent && resource.ensure != Ensure::absent) intent.uses = Use::deletes;
+  if (wanted == Ensure::stopped && resource.ensure == Ensure::running)
+    intent.uses = Use::interrupts;
+  const auto holds_it = [&](const auto& entry) {
+    return entry.second.resource() == resource.name.value &&
+           !leader.jobs().claim_of(entry.second).held().empty();
+  };
+  if (wanted == Ensure::running && std::ranges::any_of(leader.jobs().records(), holds_it))
+    intent.uses = Use::starts;
+  return meet_open_jobs({intent}, leader.jobs().records()).value();
+}
+
 // Nothing is expanded or planned, so that even the most costly resource can be stopped and deleted.
 void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const ResourceName name{call.target.name};
@@ -176,23 +194,28 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   }
   const bool is_same =
       resource.ensure == wanted && !would_start && (resource.purge || !call.target.purge);
-  if (is_same && starting.empty())
-    return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
+  const JobRecords& jobs = leader.jobs().records();
+  const auto withdrawn = wanted == Ensure::stopped ? withdraw_starts(name.value, jobs)
+                                                   : std::vector<election::CatalogChange>{};
+  changes.append_range(withdrawn);
+  const bool is_unchanged = is_same && starting.empty() && withdrawn.empty();
+  ApplyAnswer accepted =
+      accepted_answer(name.value, is_unchanged               ? ChangeKind::unchanged
+                                  : wanted == Ensure::absent ? ChangeKind::removed
+                                                             : ChangeKind::changed);
+  append(*accepted.mutable_warnings(), warn_of_jobs(leader, *found, wanted));
+  if (is_unchanged) return call.reply(accepted);
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
     const auto left = disks_on_drained_hosts(leader.cluster(), resource.name, starting);
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
-  if (is_same)
-    return write_changes(call, std::move(changes),
-                         accepted_answer(name.value, ChangeKind::changed));
+  if (is_same) return write_changes(call, std::move(changes), accepted);
   resource.ensure = wanted;
   resource.purge = call.target.purge;
   if (wanted == Ensure::absent && call.cluster.committed().entries.contains(manifest_key(name)))
     changes.push_back({manifest_key(name), std::nullopt});
   if (auto refusal = refuse_unchecked_original(leader, *found->resource, resource))
     return call.answer(*refusal);
-  ApplyAnswer accepted = accepted_answer(
-      name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
   if (wanted == Ensure::absent) {
     if (auto refusal = review_deletion(call, leader, *found, *accepted.mutable_changes(0), changes))
       return call.answer(*refusal);
@@ -220,6 +243,7 @@ struct Scaling {
   bool measures_cost;
   Identity client;
   std::int64_t now;  // Seconds since 1970.
+  JobRecords jobs;
 
   Verdict operator()(const election::Catalog& catalog) const {
     const Resource& before = *stored.resource;
@@ -261,6 +285,9 @@ struct Scaling {
     auto refusal = DataReview(cluster, backups, now).review(stored, &after, client, row);
     if (!refusal && request.unconfirmed()) refusal = refuse_unconfirmed({row});
     if (refusal) return *refusal;
+    const JobMeeting met = meet_open_jobs(intents_of_change(stored, after, cluster, false), jobs);
+    if (!met) return met.error();
+    append(*accepted.mutable_warnings(), *met);
     if (row.has_undo()) {
       row.set_undo("agentctl scale " + name.value);
       for (const auto& [role, spec] : before.roles) {
@@ -272,6 +299,7 @@ struct Scaling {
     Verdict verdict(ApiResponse{200, to_json(accepted)});
     if (same || request.dry_run()) return verdict;
     verdict.changes = settlement;
+    verdict.also_read = {job_key({})};
     std::ranges::move(adopt_recovered_snapshots(stored, cluster, now),
                       std::back_inserter(verdict.changes));
     add_revision(catalog,
@@ -290,6 +318,7 @@ void stop_alone(const Call& call, Leader& leader, const DesiredResource& desired
                        value_or(leader.desired().stopped_instances(), name, call.request.user)});
     return;
   }
+  changes.append_range(withdraw_starts(desired.resource->name.value, leader.jobs().records()));
   Resource stopped = *desired.resource;
   std::vector<std::string> details;
   if (std::exchange(stopped.ensure, Ensure::stopped) == Ensure::running) {
@@ -364,8 +393,8 @@ void plan_deletion(const Call& call, Leader&) {
       call.answer(*refusal);
       return nullptr;
     }
-    return [stored = *found, cluster = leader.cluster(), purge = call.target.purge,
-            reviewed](const election::Catalog&) {
+    return [stored = *found, cluster = leader.cluster(), purge = call.target.purge, reviewed,
+            warnings = warn_of_jobs(leader, *found, Ensure::absent)](const election::Catalog&) {
       Resource resource = *stored.resource;
       resource.ensure = Ensure::absent;
       resource.purge = purge;
@@ -378,6 +407,7 @@ void plan_deletion(const Call& call, Leader&) {
               : expand_changed(stored, resource);
       add_preview(stored, deleted, cluster, row);
       row.MergeFrom(reviewed);
+      append(*view.mutable_warnings(), warnings);
       return ApiResponse{200, to_json(view)};
     };
   };
@@ -396,7 +426,8 @@ void scale_resource(const Call& call, Leader&, const ScaleRequest& request) {
                    wall_clock(),
                    call.may_fork,
                    call.request.identity,
-                   leader.wall_seconds()};
+                   leader.wall_seconds(),
+                   leader.jobs().records()};
   };
   decide_in_child(call, {Lane::change, call.executor.now() + planning_limit, prepare});
 }

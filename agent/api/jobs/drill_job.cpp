@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "agent/api/handlers/host_loss.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -142,16 +143,11 @@ void submit_drill(const Call& call, Leader& leader, const DrillRequest& body,
     checked.answer.Clear();
     return submit_job(call, leader, job, with_job);
   }
-  for (const auto& [id, other] : leader.jobs().records()) {
-    // An upgrade moves no VM while it waits for its self-test.
-    const jobs::Job* test = find_value(leader.jobs().records(), other.upgrade().selftest_job());
-    if (test && uses_temporary_resource(*test, name)) continue;
-    const bool moves_vms = other.has_drill() || other.has_upgrade() || other.has_rebalance();
-    if (!has_ended(other.state()) && (moves_vms || concerns(other, name))) {
-      return refuse("job " + id + " (" + kind_name(other.kind()) + ") has not ended",
-                    "run: agentctl job show --wait " + id);
-    }
-  }
+  job.set_resource(name);
+  if (const JobMeeting met =
+          meet_open_jobs(find_collisions(job, leader.jobs().records()), "cannot drill " + name);
+      !met)
+    return call.answer(met.error());
   if (!checked.problem.text.empty()) return refuse(checked.problem.text, checked.problem.hint);
   const DesiredResource* now = leader.desired().find(checked.resource);
   if (!now || now->resource != checked.cluster.find_desired(checked.resource)->resource)
@@ -161,7 +157,6 @@ void submit_drill(const Call& call, Leader& leader, const DrillRequest& body,
     if (std::ranges::count(body.accepted_losses(), loss) == 0)
       return refuse("it would give up " + loss, "confirm the losses of a new dry run");
   }
-  job.set_resource(name);
   job.set_state(jobs::RUNNING);
   job.set_started_at(job.created_at());
   *job.mutable_drill() = checked.details;

@@ -1,6 +1,7 @@
 // Creates the job that deletes an image, unless something needs it. The decision is repeated if a
 // declaration changes before the job is stored.
 #include "agent/api/child.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/revisions.hpp"
@@ -55,15 +56,14 @@ Verdict decide_image_deletion(const ImageDeletionRequest& request, const Cluster
 
 void delete_image(const Call& call, Leader& /*leader*/, const ImageDeletionRequest& request) {
   const auto prepare = [call, request](Leader& leader) -> Decide {
-    for (const auto& [id, other] : leader.jobs().records()) {
-      if (!other.has_image() || other.image().name() != request.image() || has_ended(other.state()))
-        continue;
-      call.answer(refused("job " + id + " is working on " + request.image(), {},
-                          "wait for it: agentctl job show --wait " + id));
-      return nullptr;
-    }
     jobs::Job job = make_user_job(call, leader, jobs::IMAGE_DELETE);
     job.mutable_image()->set_name(request.image());
+    if (const JobMeeting met = meet_open_jobs(find_collisions(job, leader.jobs().records()),
+                                              request.image() + " was not deleted");
+        !met) {
+      call.answer(met.error());
+      return nullptr;
+    }
     return std::bind_front(decide_image_deletion, request, leader.cluster(), job,
                            job_row(leader, job));
   };

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "agent/api/handlers/changes.hpp"
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/backup_records.hpp"
@@ -40,10 +41,11 @@ JobRow job_row(const Leader& leader, const jobs::Job& job) {
   row.set_resource(job.resource());
   if (job.parts_size() == 1 && job.parts(0).host() != 0)
     row.set_host(leader.host_name({job.parts(0).host()}));
-  row.set_state(job.state() == jobs::WAITING     ? JobState::waiting
-                : job.state() == jobs::SUCCEEDED ? JobState::succeeded
-                : job.state() == jobs::FAILED    ? JobState::failed
-                                                 : JobState::running);
+  row.set_state(job.state() == jobs::WAITING              ? JobState::waiting
+                : job.state() == jobs::SUCCEEDED          ? JobState::succeeded
+                : leader.jobs().is_shown_as_canceled(job) ? JobState::canceled
+                : job.state() == jobs::FAILED             ? JobState::failed
+                                                          : JobState::running);
   row.set_message(has_ended(job.state()) ? job.message() : current.message());
   row.set_hint(job.hint());
   row.set_progress(current.progress());
@@ -76,8 +78,19 @@ void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
   jobs::Job stored = job;
   stored.set_number(newest.number());
   stored.set_sequence(newest.sequence());
+  leader.jobs().add_claim(stored);
+  // A job that is WAITING says by itself what it waits for.
+  std::vector<Collision> collisions = find_collisions(stored, records);
+  if (!has_begun(stored)) {
+    std::erase_if(collisions,
+                  [](const Collision& met) { return met.answer == CollisionAnswer::waits; });
+  }
+  const JobMeeting met =
+      meet_open_jobs(collisions, "the " + kind_name(job.kind()) + " was not begun");
+  if (!met) return call.answer(met.error());
+  stored.mutable_warnings()->Add(met->begin(), met->end());
   changes.push_back({job_key(job.id()), stored.SerializeAsString()});
-  write_changes(call, std::move(changes), make_body(job_row(leader, job)));
+  write_changes(call, std::move(changes), make_body(job_row(leader, stored)));
 }
 
 void list_jobs(const Call& call, Leader& leader) {
@@ -133,11 +146,6 @@ void cancel_job(const Call& call, Leader& leader) {
   const jobs::Job* found = find_job(call, leader);
   if (found == nullptr) return;
   jobs::Job job = *found;
-  // A rollback may be waiting for a host that never returns.
-  if (job.state() == jobs::SWITCHING && job.kind() == jobs::RESTORE) {
-    return call.answer(refused("job " + job.id() + " is already switching the disks", {},
-                               "undo it afterwards with: agentctl disk restore INSTANCE --id ID"));
-  }
   const JobRow row = job_row(leader, job);
   if (has_ended(job.state()) || !job.canceled().empty()) return call.reply(row);
   job.set_canceled("it was canceled by " + call.request.user);

@@ -41,13 +41,8 @@ void begin_scrub(const Call& call, Leader& leader, const ScrubRequest& request) 
   for (const auto& [id, open] : leader.jobs().records()) {
     if (open.kind() != jobs::SCRUB || has_ended(open.state()) || open.scrub().instance() != name)
       continue;
-    // A scrub can take days, so it gives way.
-    if (open.scrub().saved() == jobs::Scrub::SAVED_UNSPECIFIED && !request.saved().empty())
-      continue;
     if (open.scrub().keep() == scrub.keep() && open.scrub().saved() == scrub.saved())
       return call.reply(job_row(leader, open));
-    return call.answer(refused("job " + id + " is already scrubbing " + name, {},
-                               "wait for it, or run: agentctl job cancel " + id));
   }
   if (const auto why = leader.jobs().scrubs().obstacle(scrub); !why.empty())
     return call.answer(refused("cannot scrub " + name + ": " + why, {}, "see: agentctl disk list"));

@@ -36,10 +36,6 @@ void begin_selftest(const Call& call, Leader& leader, const SelftestRequest& req
         parse_ipv4(ip) ? address_error(addresses, ip) : "is not an IPv4 address";
     if (!error.empty()) return call.answer(usage(ip + " " + error));
   }
-  if (const jobs::Job* upgrade = find_open_upgrade(leader.jobs().records())) {
-    return call.answer(refused("job " + upgrade->id() + " is upgrading hosts", {},
-                               "wait for it: agentctl job show --wait " + upgrade->id()));
-  }
   test.set_repository(request.repository());
   test.set_network(request.network());
   test.set_ip(request.ip());

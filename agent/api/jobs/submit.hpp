@@ -18,8 +18,8 @@ class JobRow;
 [[nodiscard]] jobs::Job make_user_job(const Call& call, const Leader& leader, jobs::Kind kind);
 
 // Stores the job unless one has its ID, and then answers the call. `make_body` is called at once,
-// and turns the job's row into the response. The call is refused if too many jobs are open.
-// `changes` are stored in the same write as a new job.
+// and turns the job's row into the response. The call is refused if too many jobs are open, or if
+// the table of conflicts says so. `changes` are stored in the same write as a new job.
 void submit_job(const Call& call, const Leader& leader, const jobs::Job& job,
                 const std::function<std::string(const JobRow&)>& make_body,
                 std::vector<election::CatalogChange> changes = {});

@@ -1,6 +1,7 @@
 // The dry run of `agentctl host upgrade`, and the creation of its job.
 #include <algorithm>
 
+#include "agent/api/jobs/collisions.hpp"
 #include "agent/api/jobs/submit.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
@@ -87,12 +88,13 @@ void upgrade_hosts(const Call& call, Leader& leader, const UpgradeRequest& reque
          upgrade::default_order(facts, call.host.config().self, request.last_host()))
       wanted.add_hosts(id.value);
   }
-  if (const jobs::Job* open = find_open_upgrade(leader.jobs().records())) {
-    if (is_same_upgrade(open->upgrade(), wanted))
-      return call.answer({200, upgrade_response(job_row(leader, *open))});
-    return call.answer(refused("job " + open->id() + " is already upgrading hosts", {},
-                               "to follow it, run: agentctl job show --wait " + open->id()));
-  }
+  if (const jobs::Job* open = find_open_upgrade(leader.jobs().records());
+      open && is_same_upgrade(open->upgrade(), wanted))
+    return call.answer({200, upgrade_response(job_row(leader, *open))});
+  if (const JobMeeting met = meet_open_jobs({{.uses = Use::upgrades}}, leader.jobs().records(),
+                                            "the upgrade was not begun");
+      !met)
+    return call.answer(met.error());
   upgrades.send_orders();
   if (request.dry_run()) {
     const Time give_up = facts.cluster.now + planning_limit;

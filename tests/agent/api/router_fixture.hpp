@@ -90,7 +90,7 @@ class RouterTest : public ::testing::Test,
     return std::nullopt;
   }
   void hand_over(HostId) override {}
-  Stamp stored_stamp() const override { return {}; }
+  const election::Catalog& stored_catalog() const override { return catalog_; }
   std::optional<election::RecoveryRefusal> check_recovery(const std::set<HostId>&) const override {
     return election::RecoveryRefusal::has_leader;
   }

@@ -157,7 +157,7 @@ TEST_F(SnapshotRequests, ACloneIsStoredTogetherWithItsJobOrNotAtAll) {
   EXPECT_TRUE(catalog_.entries == before);
   ASSERT_EQ(clone(valid), 200);
   EXPECT_EQ(leader_->desired().find({"copy"})->resource->ensure, Ensure::stopped);
-  EXPECT_TRUE(leader_->cluster().stopped.contains({"copy-app-1"})) << "the job holds it";
+  EXPECT_TRUE(leader_->cluster().jobs.held.contains({"copy-app-1"})) << "the job holds it";
 }
 
 TEST_F(SnapshotRequests, ACloneDoesNotTakeOverADiskThatARecoveredCatalogLacks) {
