@@ -9,7 +9,8 @@ if(CIERZO_PURE_ONLY)
 endif()
 
 # The production agents on simulated hosts.
-cierzo_library(cluster_simulation cluster cluster/cloud cluster/storage DEPENDS agent fake_ceph EXCEPT cluster/main.cpp)
+cierzo_library(cluster_simulation cluster cluster/cloud cluster/collisions cluster/storage
+  DEPENDS agent fake_ceph EXCEPT cluster/main.cpp)
 target_link_libraries(cierzo_cluster_simulation PRIVATE cierzo_source_path)
 if(CIERZO_QUICK)
   # The linker takes the first instance of a template. Optimized ones save a third of the run time.
@@ -25,4 +26,4 @@ find_library(CIERZO_TCMALLOC NAMES libtcmalloc_minimal.so.4)
 if(CIERZO_TCMALLOC AND NOT CIERZO_SANITIZE)
   target_link_libraries(cierzo_cluster_simulation INTERFACE ${CIERZO_TCMALLOC})
 endif()
-cierzo_test(cluster_simulation_test cluster/tests DEPENDS cluster_simulation)
+cierzo_test(cluster_simulation_test cluster/tests DEPENDS cluster_simulation LINKS GTest::gmock)

@@ -8,6 +8,7 @@
 #include "agent/runtime/log.hpp"
 #include "tests/simulation/cluster/cloud/overflow_run.hpp"
 #include "tests/simulation/cluster/cluster.hpp"
+#include "tests/simulation/cluster/collisions/collision_run.hpp"
 #include "tests/simulation/cluster/crowd.hpp"
 #include "tests/simulation/cluster/directed.hpp"
 #include "tests/simulation/cluster/full_cluster.hpp"
@@ -30,12 +31,14 @@ constexpr const char* usage =
     "  --seeds COUNT      Number of seeds (default: 500)\n"
     "  --jobs N           Number of processes (default: one per CPU)\n"
     "  --mutate RULE      Disable a rule of the election, the guard, mass-failure\n"
-    "                     protection (19), live migration (24), promotion (25-1 to 25-14)\n"
-    "                     or takeover (29-2, 29-4) (repeatable)\n"
+    "                     protection (19), live migration (24), promotion (25-1 to 25-14),\n"
+    "                     takeover (29-2, 29-4), jobs (39-1 to 39-3) or addresses (40)\n"
+    "                     (repeatable)\n"
     "  --hit-leaders 1    Run small clusters whose leader fails during an operation\n"
     "  --recoveries 1     Run small clusters that lose quorum and are recovered\n"
     "  --clouds 1         Run small clusters that overflow to a faulty cloud\n"
     "  --storage 1        Run small clusters whose local and RBD disks are changed\n"
+    "  --collisions 1     Run small clusters with several administrators at once\n"
     "  --predictions 1    Compare the predicted loss of a host with the real one\n"
     "  --mutations 1      Run the directed schedule of each mutation\n"
     "  --full 1           Fill clusters, and lose each host or zone in turn\n"
@@ -114,6 +117,15 @@ Tally change_disks(std::uint64_t seed, const Arguments& arguments) {
   return judge(schedule, run(schedule), arguments.single);
 }
 
+Tally collide(std::uint64_t seed, const Arguments& arguments) {
+  CollisionRun schedule = collision_run_of(seed);
+  configure(schedule.cluster, arguments);
+  const CollisionEnd end = run(schedule);
+  Tally tally = judge(schedule, end, arguments.single);
+  tally.counts = {end.accepted, end.refused, end.collisions, end.writes};
+  return tally;
+}
+
 int run_predictions(const Arguments& arguments) {
   const Tally totals = run_seeds(arguments, [&](std::uint64_t seed) {
     const PredictionEnd end = check_prediction(seed, arguments.single);
@@ -149,8 +161,8 @@ int run_scale_test(const Arguments& arguments) {
 int main(int argc, char** argv) {
   const Arguments arguments =
       parse_arguments(argc, argv, usage, 500,
-                      {"--clouds", "--crowd", "--full", "--hit-leaders", "--recoveries",
-                       "--storage", "--mutations", "--year", "--predictions"},
+                      {"--clouds", "--collisions", "--crowd", "--full", "--hit-leaders",
+                       "--recoveries", "--storage", "--mutations", "--year", "--predictions"},
                       [](const std::string& rule) {
                         return rule == mass_failure_rule || rule == arrival_rule ||
                                guard_mutation_named(rule).has_value();
@@ -169,11 +181,13 @@ int main(int argc, char** argv) {
   const bool recoveries = arguments.numbers.contains("--recoveries");
   const bool clouds = arguments.numbers.contains("--clouds");
   const bool storage = arguments.numbers.contains("--storage");
+  const bool collisions = arguments.numbers.contains("--collisions");
   const auto began = std::chrono::steady_clock::now();
   const auto schedule = leaders      ? hit_leader
                         : recoveries ? recover
                         : clouds     ? overflow
                         : storage    ? change_disks
+                        : collisions ? collide
                                      : live;
   const Tally totals =
       run_seeds(arguments, [&](std::uint64_t seed) { return schedule(seed, arguments); });
@@ -190,6 +204,10 @@ int main(int argc, char** argv) {
         number(totals.counts[0]), number(totals.counts[2]), number(totals.counts[1]),
         number(totals.counts[3]), number(totals.counts[4]), number(totals.counts[5]),
         number(totals.counts[6]));
+  }
+  if (schedule == collide) {
+    fmt::print("; {} requests accepted and {} refused, {} commands met a job, {} writes",
+               totals.counts[0], totals.counts[1], totals.counts[2], totals.counts[3]);
   }
   std::printf("\n");
   return totals.failed == 0 ? 0 : 2;

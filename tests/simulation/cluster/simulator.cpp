@@ -137,6 +137,7 @@ Config Simulator::config(const Host& host) const {
   }
   made.networks = {{"lan", "10.0.0.0/8", "br0", "", {}}};
   made.timing = options_.timing;
+  made.types = options_.types;
   made.replication_link = options_.replication_link;
   made.retention_min_free = options_.retention.min_free;
   made.policy_defaults.retention_period = options_.retention.period;
@@ -199,7 +200,7 @@ void Simulator::check(Host& host) {
   checker_.after(now(), snapshot);
   const bool changed =
       std::exchange(host.changes, host.hypervisor->changes()) != host.hypervisor->changes();
-  if (changed) promises_.check(now(), host.index, *host.hypervisor);
+  if (changed && options_.checks_disks) promises_.check(now(), host.index, *host.hypervisor);
   const FakeCloud::Gateway* gateway = host.guard->gateway;
   const std::size_t peers = gateway ? gateway->peers.size() : 0;
   if ((std::exchange(host.peers, peers) != peers || changed) && cloud_.launches() > 0)
@@ -414,6 +415,8 @@ void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, std:
             promises_.saw_heartbeat(receiver.index,
                                     std::get<election::Heartbeat>(parsed->body).term);
           }
+          if (const auto* job = std::get_if<JobMessage>(message.get()); job && options_.run_task)
+            options_.run_task(receiver.id, from, *job);
           receiver.agent->received(from, std::move(*message));
         };
         if (process->frozen) {

@@ -85,6 +85,9 @@ struct ClusterOptions {
   std::function<void(HostId, const std::string& boot, const jobs::UpgradeOrder&,
                      jobs::UpgradeReport&)>
       upgrade{};
+  // Stands for the TaskRunner of every host. It answers with Simulator::send_from().
+  std::function<void(HostId at, HostId from, const JobMessage&)> run_task{};
+  std::vector<std::string> types{};  // Config::types
   // Returns the seconds that a host's wall clock is ahead.
   std::function<std::int64_t(HostId)> clock_error{};
   // FakeConfig::make_pool_driver of each host.
@@ -97,6 +100,7 @@ struct ClusterOptions {
   bool arrivals_wait = true;
   bool replicates = false;      // Enables replicated disks.
   bool checks_replicas = true;  // Compares each replica that is in sync with the writes.
+  bool checks_disks = true;     // Checks that an instance keeps its disk. (guarantees.hpp)
   std::uint32_t links = 1;      // The addresses of each initial host, for up to 254 hosts.
   std::uint32_t replication_link = 0;
   // Compares the guards with the catalog. A recovery or a false confirmation would fail that.
@@ -141,7 +145,12 @@ class Simulator {
   Reply add_cloud(HostId at, Duration timeout = cloud_timeout_default,
                   const std::string& name = "aws", const std::string& gateway = {});
 
+  void send_from(HostId from, HostId to, const PeerMessage& message) {
+    (void)send(host_of(from), to, message);
+  }
+
   // ---- Inspection
+  [[nodiscard]] unsigned agent_runs(HostId host) const { return host_of(host).agent_runs; }
   void trace(const std::string& line) const;  // Prints it if ClusterOptions::trace is set.
   [[nodiscard]] bool is_frozen(HostId host) const { return host_of(host).machine.frozen; }
   [[nodiscard]] std::optional<HostId> leader() const;                // The ready leader.
@@ -235,7 +244,7 @@ class Simulator {
     std::string name;
     bool up = false, scrapped = false, lost_disks = false;
     bool drops_replication = false;  // No packet of a replica's link gets in or out.
-    unsigned boots = 0, thaws = 0;
+    unsigned boots = 0, thaws = 0, agent_runs = 0;
     unsigned machines = 1;                    // How many machines have had this ID.
     std::vector<unsigned> accepted_machines;  // By host: the machine that this agent accepts, or 0.
     std::map<HostId, std::uint32_t> links;    // To each member, as this agent knows them.

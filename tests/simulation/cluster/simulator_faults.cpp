@@ -159,6 +159,7 @@ void Simulator::start_agent(Host& host) {
   const std::uint32_t level = host.disk.state.durable.record.format_level;
   host.exclusion = levels.supports(level) ? "" : election::explain_unsupported_level(level, levels);
   if (!host.exclusion.empty()) return;
+  ++host.agent_runs;
   host.forwarded = 0;
   host.redundancy.clear();
   host.machine.computing_max = options_.computing_max;

@@ -42,6 +42,8 @@ struct FakeDisks final : StorageDriver {
     // Dirty bitmaps by generation: the position in `data` from which that copy may differ.
     std::map<std::uint64_t, std::size_t> bitmaps{};
     bool is_moved_away = false;  // Polls report it as a lost file of its VM.
+    std::map<std::string, std::vector<std::uint64_t>> snapshots{};  // The `data` of each, by ID.
+    std::string rolled_back{};                                      // As in SnapshotHolder.
 
     void write(std::uint64_t write, bool flush) {
       for (auto& [generation, first] : bitmaps) first = std::min(first, data.size());

@@ -12,6 +12,7 @@
 #include "tests/support/drivers/call.hpp"
 #include "tests/support/drivers/migration.hpp"
 #include "tests/support/drivers/replication.hpp"
+#include "tests/support/drivers/snapshots.hpp"
 
 namespace cierzo {
 
@@ -31,6 +32,7 @@ FakeProvider::~FakeProvider() = default;
 HostDrivers FakeProvider::drivers() {
   HostDrivers all{*this, *this, images_, *this, migration_.get(), this};
   all.replication = config_.reach_replica ? replication_.get() : nullptr;
+  all.snapshots = config_.takes_snapshots ? &snapshots() : nullptr;
   all.space_watch = this;
   all.checks = this;
   if (config_.reach_replica) all.disk_watch = this;
@@ -281,7 +283,10 @@ Outcome FakeProvider::create(const StartVm& start) {
                  fails_over_with_external_disks(instance)};
   vm.metadata.disk_bytes = instance.disk_bytes;
   vm.metadata.volumes = instance.volumes;
-  if (instance.interfaces.empty()) vm.metadata.address = instance.address;
+  if (instance.interfaces.empty()) {
+    vm.metadata.address = instance.address;
+    vm.metadata.port_filter = PortFilter{instance.mac, instance.address};
+  }
   vm.metadata.interfaces = declared_interfaces(instance);
   vm.asks_for_leases = true;
   vm.memory_kib = instance.memory_kib;
@@ -679,6 +684,25 @@ bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write, boo
   lock.unlock();
   tick();  // The write may have paused the VM.
   return false;
+}
+
+FakeSnapshots& FakeProvider::snapshots() {
+  if (!snapshots_) snapshots_ = std::make_unique<FakeSnapshots>(*this);
+  return *snapshots_;
+}
+
+Outcome FakeProvider::pin_address(const InstanceName& name, const Incarnation& /*incarnation*/,
+                                  const std::string& address) {
+  const std::lock_guard lock(mutex_);
+  if (Vm* const vm = find(name); vm != nullptr && vm->metadata.port_filter)
+    vm->metadata.port_filter->address = address;
+  return {};
+}
+
+std::vector<std::string> FakeProvider::addresses(const InstanceName& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto& filter = vms_.at(name).metadata.port_filter;
+  return filter ? std::vector{filter->address, filter->mac} : std::vector<std::string>{};
 }
 
 std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {

@@ -39,6 +39,7 @@ struct ScriptResult {
 class FakeMigration;
 class FakeProvider;
 class FakeReplication;
+class FakeSnapshots;
 
 struct FakeConfig {
   std::map<std::string, std::string> images = {{"mini.qcow2", "1"}};  // Name or path -> digest.
@@ -63,6 +64,7 @@ struct FakeConfig {
   std::function<std::shared_ptr<void>(const RootDisk& disk)> open_pooled{};
   // The driver breaks these clauses of rule 25 (disk replication).
   Mutations mutations{};
+  bool takes_snapshots = false;  // If set, use one thread only.
 };
 
 class FakeProvider : public ComputeDriver,
@@ -81,6 +83,7 @@ class FakeProvider : public ComputeDriver,
   // The next two bypass the mutex, so they are only for tests with one thread.
   [[nodiscard]] FakeDisks& disks() { return disks_; }
   [[nodiscard]] StorageDriver& driver_of(Disk kind);
+  [[nodiscard]] FakeSnapshots& snapshots();
   [[nodiscard]] FakeReplication& replication() const { return *replication_; }
 
   // ---- The drivers. Each call first advances the host to the current time.
@@ -115,9 +118,8 @@ class FakeProvider : public ComputeDriver,
   }
   std::optional<ClaimedAddresses> read_guest_addresses(const InstanceName&) override { return {}; }
   void set_protected_host_addresses(const ProtectedHosts&) override {}
-  Outcome pin_address(const InstanceName&, const Incarnation&, const std::string&) override {
-    return {};
-  }
+  Outcome pin_address(const InstanceName& name, const Incarnation& incarnation,
+                      const std::string& address) override;
   RequirementAnswer check_requirement(const Requirement&) override { return {}; }
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                     const RetentionReason& reason) override;
@@ -220,6 +222,8 @@ class FakeProvider : public ComputeDriver,
     std::shared_ptr<void> pool_client{};  // From FakeConfig::open_pooled.
   };
   [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
+  // Returns the IP address and the MAC address of a VM in vms() that has the short form.
+  [[nodiscard]] std::vector<std::string> addresses(const InstanceName& name) const;
   // vms() has no standby, because none has an address or a volume. One that runs is `booting`.
   [[nodiscard]] std::vector<Standby> standbys() const;
   // The number of each instance's disk, without the disks of incomplete migrations.
@@ -360,6 +364,7 @@ class FakeProvider : public ComputeDriver,
   std::map<InstanceName, StandbyVm> standbys_;
   const std::unique_ptr<FakeMigration> migration_;
   const std::unique_ptr<FakeReplication> replication_;
+  std::unique_ptr<FakeSnapshots> snapshots_;
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
   std::set<InstanceName> names_taken_;

@@ -43,6 +43,11 @@ class FakeReplication : public Replication {
   // ---- The true state, for checkers
 
   [[nodiscard]] std::vector<Replica> replicas() const;
+  // Returns null if the host has no such replica.
+  [[nodiscard]] FakeDisks::Overlay* find_disk(const InstanceName& name, std::uint64_t generation) {
+    const auto found = replicas_.find({name, generation});
+    return found == replicas_.end() ? nullptr : &found->second.disk;
+  }
   // The writes that the replica would still have after a power cut.
   [[nodiscard]] std::vector<std::uint64_t> flushed_data(const Replica& replica) const;
 
