@@ -54,11 +54,10 @@ Diagnostic unknown_name(Position at, std::string what, std::string_view name,
                         std::vector<std::string> known, std::string expected) {
   Diagnostic result = error_at(std::move(at), std::move(what), std::move(expected));
   result.nearest = nearest(name, known).value_or("");
-  // The words of other tools, and former names.
+  // The words of other tools.
   static const std::map<std::string_view, std::string> synonyms = {
-      {"memory", "vm_mem"},  {"mem", "vm_mem"},          {"ram", "vm_mem"},
-      {"cpus", "vm_ncpu"},   {"cores", "vm_ncpu"},       {"disks", "volumes"},
-      {"disk", "disk_mode"}, {"network", "guest_setup"}, {"to", "repo"}};
+      {"memory", "vm_mem"}, {"mem", "vm_mem"},    {"ram", "vm_mem"},
+      {"cpus", "vm_ncpu"},  {"cores", "vm_ncpu"}, {"disks", "volumes"}};
   for (const auto& [theirs, ours] : synonyms) {
     if (name == theirs && std::ranges::count(known, ours) > 0) result.nearest = ours;
   }

@@ -78,9 +78,6 @@ class TreeReader {
         } else {
           key->read(draft_, Field(path, entry.value, errors_));
         }
-      } else if (path == "http.tokens") {
-        errors_.push_back(manifests::error_at(
-            entry.at, path, "is no longer read; remove it, and run: agentctl token create"));
       } else if (plain && !names_in(table + entry.key + ".").empty()) {
         section(entry.value, table + entry.key + ".", path + ".");
       } else if (plain && !names_in(table + entry.key + "[].").empty()) {

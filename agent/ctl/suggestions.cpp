@@ -32,16 +32,7 @@ const std::map<std::string, std::string> misplaced_commands = {
     {"disk resize", "set"},
     {"snapshot restore", "snapshot rollback"},
     {"snapshot revert", "snapshot rollback"},
-    {"backup run", "backup create"},
-    {"backup jobs", "job list"},
-    {"backup cancel", "job cancel"},
-    {"graph", "describe --graph"},
-    {"history", "describe --history"},
-    {"outputs", "describe --outputs"},
-    {"job wait", "job show --wait"},
-    {"cluster timing", "cluster set"},
-    {"lab reset", "lab reimage"},
-    {"host shutdown", "host handover"}};
+    {"backup run", "backup create"}};
 
 // These verbs neither interrupt a VM nor remove anything. Any other one counts as destructive.
 const std::set<std::string> harmless_verbs = {

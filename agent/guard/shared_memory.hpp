@@ -25,7 +25,7 @@
 namespace cierzo::guard {
 
 // Raise layout_version with every change of the layout. An agent and a guard cooperate only if
-// their versions are equal. Version 1 did not record the position of its slots.
+// their versions are equal.
 // Only the pretended release of tests/upgrade changes it, before main().
 inline std::uint32_t layout_version = 2;
 inline constexpr std::uint32_t oldest_layout_version = 2;

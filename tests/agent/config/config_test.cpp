@@ -301,7 +301,6 @@ TEST(Config, http_beyond_loopback_needs_tls_and_a_token) {
     EXPECT_FALSE(http("listen: " + address + ", anonymous: true, " + tls).config);
   }
   EXPECT_TRUE(least.config->http.anonymous);
-  EXPECT_NE(errors_of(http("tokens: /t")).find("agentctl token create"), std::string::npos);
   EXPECT_FALSE(http("certificate: /c.pem").config) << "without its key";
   EXPECT_FALSE(http("listen: node1:7480").config) << "a name may come to mean another address";
 }

@@ -166,15 +166,5 @@ TEST(CommandTable, RetiredNamesDoNotReturn) {
     EXPECT_FALSE(present.contains(retired)) << retired;
 }
 
-TEST_F(Ctl, ARetiredCommandNamesItsSuccessor) {
-  EXPECT_EQ(run({"lab", "reset", "class", "ana"}), exit_usage);
-  EXPECT_EQ(err_, "agentctl lab: unknown subcommand 'reset'; did you mean 'lab reimage'?\n");
-  EXPECT_EQ(run({"history", "wiki"}), exit_usage);
-  EXPECT_EQ(err_, "agentctl: unknown subcommand 'history'; did you mean 'describe --history'?\n");
-  EXPECT_EQ(run({"host", "shutdown"}), exit_usage);
-  EXPECT_EQ(err_, "agentctl host: unknown subcommand 'shutdown'; did you mean 'host handover'?\n");
-  EXPECT_EQ(requests(), "");
-}
-
 }  // namespace
 }  // namespace cierzo::ctl::command_table_test

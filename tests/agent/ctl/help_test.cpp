@@ -71,8 +71,6 @@ TEST(Suggestions, TheWordsOfOtherToolsLeadToTheSameAction) {
                       {"drain", "host drain"},
                       {"undrain", "host undrain"},
                       {"confirm-lost", "host confirm-lost"},
-                      {"backup jobs", "job list"},
-                      {"backup cancel", "job cancel"},
                       {"backup repos", "backup repo list"},
                       {"host delete", "host remove"},
                       {"delte", "delete"}});

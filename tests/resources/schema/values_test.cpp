@@ -93,13 +93,5 @@ TEST(Values, DisabledIsOff) {
   EXPECT_NE(errors_with("backup: {repo: nas, every: never}").find("or off"), std::string::npos);
 }
 
-TEST(Values, AFormerNameLeadsToTheNewOne) {
-  EXPECT_NE(errors_with("disk: local").find("did you mean 'disk_mode'?"), std::string::npos);
-  EXPECT_NE(errors_with("network: image").find("did you mean 'guest_setup'?"), std::string::npos);
-  EXPECT_NE(errors_with("backup: {to: nas}").find("did you mean 'repo'?"), std::string::npos);
-  EXPECT_NE(read_with("priority: 1", "disk: local").messages.at(0).find("mean 'disk_mode'?"),
-            std::string::npos);
-}
-
 }  // namespace
 }  // namespace cierzo::test::values_test
