@@ -73,7 +73,7 @@ class PackagedCluster(JoinedCluster):
                     power_on(host)
                     self.start_agent(host)
             row = json.loads(self.agentctl(self.leader(), "job", "show", job["job"]["id"], "--output", "json"))
-            return row["state"] in ("succeeded", "failed") and row
+            return row["state"] in ("succeeded", "failed", "canceled") and row
         row = self.wait_until(ended, SECONDS, "the upgrade ends", poll=2)
         print(*row["output"], *row["errors"], row["message"], sep="\n")
         return row

@@ -24,7 +24,7 @@ from harness.writers import RecordWriter, Writer, recorder_images, recorder_mani
 ADDRESS = "10.77.9.1"
 SAFE = "safe-vm-1"
 EXCLUDED = 3  # The exit status of an agent that does not support the format level.
-REFUSAL = "the cluster has format level 2, but this release of Cierzo supports only level 1"
+REFUSAL = "the cluster has format level 3, but this release of Cierzo supports only levels 1 to 2"
 
 
 class MixedCluster(Cluster):
@@ -153,7 +153,7 @@ def replace_programs(cluster, host, upgraded, number=signal.SIGTERM):
 
 def wait_until_reported(cluster):
     """Waits until the leader has a report from the installed release of every host."""
-    wanted = {host.name: 2 if host.name in cluster.upgraded else 1 for host in cluster.hosts}
+    wanted = {host.name: 3 if host.name in cluster.upgraded else 2 for host in cluster.hosts}
     cluster.wait_until(
         lambda: {row["name"]: row["highest_format_level"] for row in cluster.status()["hosts"]} == wanted,
         60, f"the leader knows the levels {wanted}")
@@ -184,7 +184,7 @@ def refused_raise(cluster):
     """Returns the error of a raise that must fail and change nothing."""
     errors = samples.expect_failure(cluster, cluster.leader(), "cluster", "upgrade", "--yes").errors
     status = cluster.status()
-    assert (status["format_level"], status["possible_format_level"]) == (1, 1)
+    assert (status["format_level"], status["possible_format_level"]) == (2, 2)
     assert not any(notes(host) for host in cluster.hosts if host.powered)
     return errors
 
@@ -239,9 +239,9 @@ def test_the_level_stays_when_all_hosts_are_upgraded(cluster):
         cluster.start_agent(third)
         lead(cluster, third)
     assert "to raise it, run: agentctl cluster upgrade" in cluster.agentctl(third, "host", "list")
-    assert ask(cluster, "cluster", "upgrade", "--dry-run") == {"previous_format_level": 1, "format_level": 2}
+    assert ask(cluster, "cluster", "upgrade", "--dry-run") == {"previous_format_level": 2, "format_level": 3}
     assert "--yes" in samples.expect_failure(cluster, third, "cluster", "upgrade").errors
-    assert cluster.status()["format_level"] == 1 and not any(map(notes, cluster.hosts))
+    assert cluster.status()["format_level"] == 2 and not any(map(notes, cluster.hosts))
 
 
 def test_a_host_goes_back_and_leads(cluster):
@@ -271,8 +271,8 @@ def test_the_upgrade_is_finished_and_every_leader_keeps_the_new_field(cluster):
     with undisturbed(cluster):
         replace_programs(cluster, old, upgraded=True)
         wait_until_reported(cluster)
-        assert ask(cluster, "cluster", "upgrade", "--yes") == {"previous_format_level": 1, "format_level": 2}
-        assert ask(cluster, "cluster", "upgrade") == {"previous_format_level": 2, "format_level": 2}
+        assert ask(cluster, "cluster", "upgrade", "--yes") == {"previous_format_level": 2, "format_level": 3}
+        assert ask(cluster, "cluster", "upgrade") == {"previous_format_level": 3, "format_level": 3}
         assert "/v1/cluster/upgrade" in cluster.agentctl(cluster.leader(), "audit")
         cluster.changes.wait_for_writes()
         cluster.notes = notes(cluster.leader())
@@ -280,7 +280,7 @@ def test_the_upgrade_is_finished_and_every_leader_keeps_the_new_field(cluster):
         for host in cluster.hosts:
             lead(cluster, host)
             assert notes(host) == cluster.notes
-            assert ask(cluster, "version", host=host)["format_level"] == 2
+            assert ask(cluster, "version", host=host)["format_level"] == 3
 
 
 def test_a_downgraded_agent_refuses_to_start_and_changes_nothing(cluster):

@@ -70,8 +70,8 @@ def begin(cluster, *words, step):
 def ended(cluster, job_id):
     """Waits until a job has ended, and returns its row."""
     return cluster.wait_until(
-        lambda: (row := job(cluster, job_id))["state"] in ("succeeded", "failed") and row, SECONDS,
-        f"job {job_id} has ended")
+        lambda: (row := job(cluster, job_id))["state"] in ("succeeded", "failed", "canceled") and row,
+        SECONDS, f"job {job_id} has ended")
 
 
 def restic(url, *words):
