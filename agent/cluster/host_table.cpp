@@ -76,6 +76,7 @@ std::vector<HostFacts> HostTable::all_hosts() const {
       const StoppedHostRecord record = stopped_host_record(catalog, member.id);
       host.instances_at_stop = {record.instances.begin(), record.instances.end()};
       host.vacated = record.vacated;
+      host.addresses_at_stop = record.addresses;
     }
     hosts.push_back(std::move(host));
   }

@@ -83,7 +83,8 @@ using TypeFiles = std::map<std::string, std::string>;
 // The instances that a host ran when its agent was stopped. It accompanies election::stopped_key.
 struct StoppedHostRecord {
   std::vector<InstanceName> instances;
-  bool vacated = false;  // HostFacts::vacated
+  bool vacated = false;                             // HostFacts::vacated
+  std::map<std::string, InstanceName> addresses{};  // HostFacts::addresses_at_stop; from level 2.
   bool operator==(const StoppedHostRecord&) const = default;
 };
 

@@ -57,6 +57,7 @@ void describe(Table<Revision>& table) {
 void describe(Table<StoppedHostRecord>& table) {
   table.add("instances", &StoppedHostRecord::instances, long_list);
   table.add("vacated", &StoppedHostRecord::vacated);
+  table.add("addresses", &StoppedHostRecord::addresses, long_list);
   table.require("an instance without a name", [](const StoppedHostRecord& it) {
     return std::ranges::count(it.instances, InstanceName{}) == 0;
   });

@@ -176,6 +176,9 @@ struct HostFacts {
   // only disks. The planner sees such a host as lost and fenced, without any confirmation.
   // (rule 28: host shutdown)
   bool vacated = false;
+  // The addresses that were in use on the host when its agent stopped, each with its instance.
+  // (rule 40: exclusive addresses)
+  std::map<std::string, InstanceName> addresses_at_stop{};
   // The host's rack or room. A host without one fails independently of all others.
   std::string zone{};
 };

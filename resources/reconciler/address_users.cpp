@@ -30,37 +30,33 @@ std::set<std::string> declared_addresses(const Instance& instance) {
   return all;
 }
 
-// A host may not know that a guest has got another address since its start. The guest's digest
-// then shows that it has the declared one.
 std::set<std::string> AddressUsers::used_by(const Observed& vm) {
   collect();
-  const Declared* declared = find_value(declared_, vm.name.value);
-  if (declared != nullptr && declared->wanted != nullptr &&
-      vm.network_digest == declared->wanted->network_digest &&
-      !is_from_deleted_resource(*declared->instance, vm.incarnation))
-    return declared_addresses(*declared->instance);
+  std::set<std::string> used = vm.addresses;
   // A host below format level 2 reports only the address with which the VM was started.
-  if (vm.addresses.empty() && !vm.started_with_address.empty()) return {vm.started_with_address};
-  return vm.addresses;
+  if (used.empty() && !vm.started_with_address.empty()) used.insert(vm.started_with_address);
+  // A host may not know that a guest has got another address since its start. The guest's digest
+  // then shows that it has the declared one. Any other change of an address needs a restart.
+  const Declared* declared = find_value(declared_, vm.name.value);
+  if (declared != nullptr && declared->wanted != nullptr && !vm.network_digest.empty() &&
+      vm.network_digest == declared->wanted->network_digest &&
+      declared->instance->interfaces.empty() &&
+      !is_from_deleted_resource(*declared->instance, vm.incarnation)) {
+    used.erase(vm.started_with_address);
+    if (!declared->instance->address.empty()) used.insert(declared->instance->address);
+  }
+  return used;
 }
 
-const AddressUser* AddressUsers::find_other(const Instance& instance,
+const AddressUser* AddressUsers::find_other(const InstanceName& name,
                                             const std::set<std::string>& addresses,
                                             bool counts_paused) {
   collect();
-  const auto declares = [](const Instance& vm, const std::string& address) {
-    return declared_addresses(vm).contains(address);
-  };
   for (const std::string& address : addresses) {
     const auto [first, last] = users_.equal_range(address);
     const AddressUser* found = nullptr;
     for (const auto& [key, user] : std::ranges::subrange(first, last)) {
-      if (user.instance == instance.name || (user.paused && !counts_paused)) continue;
-      // The admission lets two instances declare one address only where that does no harm.
-      const Declared* other = find_value(declared_, user.instance.value);
-      if (other != nullptr && other->wanted != nullptr && declares(*other->instance, address) &&
-          declares(instance, address))
-        continue;
+      if (user.instance == name || (user.paused && !counts_paused)) continue;
       // The result must not depend on the order of the hash table.
       if (found == nullptr ||
           std::pair(user.instance, user.host) < std::pair(found->instance, found->host))
@@ -71,14 +67,20 @@ const AddressUser* AddressUsers::find_other(const Instance& instance,
   return nullptr;
 }
 
+std::map<std::string, InstanceName> AddressUsers::used_on(HostId host) {
+  collect();
+  std::map<std::string, InstanceName> used;
+  for (const auto& [address, user] : users_) {
+    if (user.host != host) continue;
+    InstanceName& first = used.try_emplace(address, user.instance).first->second;
+    first = std::min(first, user.instance);
+  }
+  return used;
+}
+
 const Instance* AddressUsers::find_declaring(const std::string& address) {
   collect();
   return value_or(declaring_, address);
-}
-
-bool AddressUsers::is_declared(const InstanceName& name) {
-  collect();
-  return declared_.contains(name.value);
 }
 
 void AddressUsers::collect_declarations() {
@@ -93,8 +95,6 @@ void AddressUsers::collect_declarations() {
       if (vm.link_down || cluster_.desired_state_of(*desired, vm.name) != Ensure::running) continue;
       for (const std::string& address : declared_addresses(vm)) declaring_.emplace(address, &vm);
     }
-    for (const auto& [name, vm] : desired->surplus)
-      declared_.emplace(name.value, Declared{.instance = &vm, .wanted = nullptr});
   }
 }
 
@@ -113,6 +113,12 @@ void AddressUsers::collect() {
                            vm.arrival == Arrival::no && index_.in_flight(vm.name) == nullptr;
     add_users(used_by(vm),
               {.address = {}, .instance = vm.name, .host = vm.host, .paused = is_paused});
+  }
+  // A new leader has no report from a host whose agent is stopped.
+  for (const HostView& host : cluster_.hosts) {
+    if (host.state != HostState::stopped || host.inventory_known) continue;
+    for (const auto& [address, name] : host.addresses_at_stop)
+      add_users({address}, {.address = {}, .instance = name, .host = host.id});
   }
   for (const InFlight& sent : cluster_.in_flight) {
     const Action& action = sent.action;

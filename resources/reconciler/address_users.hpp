@@ -2,6 +2,7 @@
 // addresses apart, but a VM keeps its former ones until it has stopped or has been given new ones.
 // Pure. (rule 40: exclusive addresses)
 #pragma once
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -30,18 +31,18 @@ class AddressUsers {
   // Returns the static IP addresses and the MAC addresses that the VM may be using.
   [[nodiscard]] std::set<std::string> used_by(const Observed& vm);
   // Returns a VM of another instance that may be using one of the addresses, or null.
-  [[nodiscard]] const AddressUser* find_other(const Instance& instance,
+  [[nodiscard]] const AddressUser* find_other(const InstanceName& name,
                                               const std::set<std::string>& addresses,
                                               bool counts_paused);
   // Returns an instance that is to run and declares the address, or null.
   [[nodiscard]] const Instance* find_declaring(const std::string& address);
-  // True if the name is that of a declared instance, or of a surplus one.
-  [[nodiscard]] bool is_declared(const InstanceName& name);
+  // Returns each address that may be in use on the host, with the instance that has it.
+  [[nodiscard]] std::map<std::string, InstanceName> used_on(HostId host);
 
  private:
   struct Declared {
     const Instance* instance;
-    const DesiredDigests* wanted;  // Null for an instance that is surplus or is being deleted.
+    const DesiredDigests* wanted;  // Null for an instance that is being deleted.
   };
 
   void collect();

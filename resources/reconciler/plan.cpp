@@ -148,6 +148,10 @@ Decision stop_unwanted(Steps& steps, const Subject& s) {
   return stops_alone ? stop_instance(steps.ctx, s) : steps.shutdown.stop(s);
 }
 
+Decision await_address_to_resume(Steps& steps, const Subject& s) {
+  return keep_paused_for_address(steps.ctx, s.instance, *s.vm);
+}
+
 // Delays the boot of a VM until the roles that it starts after are ready. A VM that boots from a
 // rescue CD needs no other role, and does not wait.
 Decision await_boot_dependencies(Steps& steps, const Subject& s) {
@@ -206,8 +210,9 @@ constexpr Step step_table[] = {
     {When::settled,
      [](Steps& x, auto& s) { return advance_user_request(x.ctx, x.images, x.migrations, s); }},
     {When::absent, [](Steps& x, auto& s) { return await_released_addresses(x.ctx, s.instance); }},
-    {When::absent, with_context<await_free_addresses>},
-    {When::paused, with_context<keep_paused_for_address>},
+    {When::absent, [](Steps& x, auto& s) { return await_free_addresses(x.ctx, s.instance); }},
+    {When::paused, with_context<stop_paused_vm_with_taken_address>},
+    {When::paused, await_address_to_resume},
     {When::absent, with_context<inspect_replica>},
     {When::absent, await_boot_dependencies},
     {When::absent, [](Steps& x, auto& s) { return start_or_launch(x.ctx, x.images, s); }},
@@ -293,7 +298,7 @@ constexpr Step quarantine_table[] = {
     {When::always, with_context<finish_migration>},
     {When::always, with_context<stop_duplicate>},
     {When::paused, with_context<yield_to_original>},
-    {When::paused, with_context<keep_paused_for_address>},
+    {When::paused, await_address_to_resume},
     {When::paused, with_context<resume_vm>},
     {When::always, with_context<stop_before_power_off>},
 };
@@ -306,7 +311,7 @@ constexpr Step lost_disk_table[] = {
     {When::always, with_context<finish_migration>},
     {When::always, with_context<stop_duplicate>},
     {When::paused, with_context<yield_to_original>},
-    {When::paused, with_context<keep_paused_for_address>},
+    {When::paused, await_address_to_resume},
     {When::paused, with_context<resume_vm>},
     {When::answering, with_context<configure_network>},
     {When::answering, with_context<set_health_checks>},

@@ -8,10 +8,13 @@
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
 #include "agent/proto/codec.hpp"
+#include "resources/reconciler/address_users.hpp"
 #include "resources/reconciler/steps/host_shutdown.hpp"
 
 namespace cierzo::api {
 namespace {
+
+constexpr std::uint32_t addresses_at_stop_level = 2;  // The format level that stores them.
 
 // The hosts that the administrator confirms to be off. Naming an online host is an error, because
 // the administrator has probably confused two hosts.
@@ -111,8 +114,12 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (leader == nullptr || leader->report_of(host) == nullptr) {
     return call.answer(refused("the leader does not know the VMs of this host yet", {}));
   }
-  const StoppedHostRecord record{leader->possible_instances(host),
-                                 reconciler::is_vacated(leader->cluster(), host)};
+  const ClusterState& cluster = leader->cluster();
+  StoppedHostRecord record{leader->possible_instances(host), reconciler::is_vacated(cluster, host)};
+  if (election::format_level(call.cluster.committed()) >= addresses_at_stop_level) {
+    const StateIndex index(cluster);
+    record.addresses = AddressUsers(cluster, index).used_on(host);
+  }
   // Without the record the host is fenced, so that the VMs that are about to die with it fail over.
   if (!record.vacated && leader->desired().maintenance().shutdowns.contains(host))
     return call.answer(refused("this host is shutting down, and may still have VMs", {}));

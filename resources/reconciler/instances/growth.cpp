@@ -6,6 +6,7 @@
 
 #include "resources/common/units.hpp"
 #include "resources/model/spec.hpp"
+#include "resources/reconciler/steps/exclusive_addresses.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -214,6 +215,9 @@ Decision grow_vm(Context& ctx, ImageDistribution& images, const Subject& s) {
     if (!iso.empty() && !images.check_transfer(iso, host))
       return images.transfer(s, iso, host, "needed for the CD-ROM drive of " + s.name.value);
     if (!resize_obstacle(ctx, images, s, work).empty()) continue;
+    if (work.settings.contains("link")) {
+      if (const Decision decision = await_free_addresses(ctx, s.instance)) return decision;
+    }
     if (must_leave_replicas(ctx, s, work)) {
       // The record is stored first, and the replicas are then detached like any others.
       // (rule 25.2: drop before detach)

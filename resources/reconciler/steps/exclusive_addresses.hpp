@@ -5,13 +5,15 @@
 
 namespace cierzo::reconciler {
 
-// Delays a start, or the setup of a guest's network, while another VM may be using one of the
-// instance's declared addresses.
-Decision await_free_addresses(Context& ctx, const Subject& s);
+// Delays a start, or the setup or connection of a guest's network, while another VM may be using
+// one of the instance's declared addresses.
+Decision await_free_addresses(Context& ctx, const Instance& instance);
 
-// Keeps a VM paused while another one uses one of its addresses. It stops the VM instead if that
-// address is no longer its own.
-Decision keep_paused_for_address(Context& ctx, const Subject& s);
+// Stops a paused VM if another one has taken over an address that is no longer its own.
+Decision stop_paused_vm_with_taken_address(Context& ctx, const Subject& s);
+
+// Keeps a VM paused while another one uses one of its addresses.
+Decision keep_paused_for_address(Context& ctx, const Instance& instance, const Observed& vm);
 
 // Stops a running VM at once if another instance waits for an address that the VM cannot give up
 // otherwise. Two VMs that swap their addresses would wait for each other forever.

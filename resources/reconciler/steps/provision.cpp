@@ -160,7 +160,7 @@ Decision configure_network(Context& ctx, const Subject& s) {
                          : "its address " + s.instance.address + " needs a restart");
   }
   if (const Decision decision = await_released_addresses(ctx, s.instance)) return decision;
-  if (const Decision decision = await_free_addresses(ctx, s)) return decision;
+  if (const Decision decision = await_free_addresses(ctx, s.instance)) return decision;
   const char* what = mounted_volumes(s.instance.volumes).empty()
                          ? "guest network setup"
                          : "setup of the guest's volumes and network";

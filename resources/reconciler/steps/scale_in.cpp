@@ -7,6 +7,7 @@
 #include "resources/desired/expand.hpp"
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/exclusive_addresses.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/resume.hpp"
 #include "resources/reconciler/steps/stop.hpp"
@@ -101,6 +102,7 @@ Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& sur
                     "will resume draining once " + membership.awaited->name.value +
                         " confirms that it is still a member");
   }
+  if (const Decision decision = keep_paused_for_address(ctx, surplus, vm)) return decision;
   if (const Decision decision = back_off_resume(ctx, vm)) return decision;
   return ctx.emit(surplus.name, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
                   "the VM is paused and may have unfinished work");

@@ -8,6 +8,7 @@
 #include "resources/model/network/network.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/exclusive_addresses.hpp"
 #include "resources/reconciler/steps/release.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
 
@@ -59,6 +60,7 @@ Decision start_warm_vm(Context& ctx, std::size_t resource, const Instance& insta
       has_starting_instance(ctx, resource)) {
     return Decision::pass();
   }
+  if (const Decision decision = await_free_addresses(ctx, instance)) return decision;
   PlacementRequest request{&instance, &ctx.reservations.siblings(resource, instance.roles.front()),
                            &copies.tried};
   request.spares_standbys = true;

@@ -696,6 +696,10 @@ class Scenario {
         copy.left_frozen = value == "yes";
       } else if (name == "process-hangs") {
         copy.process_hangs = value == "yes";
+      } else if (name == "disk-lost") {
+        copy.lost_files.disks[value];
+      } else if (name == "address") {
+        copy.addresses = {value};
       } else if (name == "disk-closed") {
         copy.disk_closed = value == "yes";
       } else if (name == "just-started") {
