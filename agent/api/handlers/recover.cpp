@@ -71,7 +71,10 @@ std::vector<election::CatalogChange> end_open_work(const election::Catalog& cata
     std::string error;
     std::optional<DiskRecord> record = decode_record<DiskRecord>(entry.value, error);
     if (!record) continue;
-    const bool is_restored = !record->restore.empty() && fetched.contains(record->restore);
+    // An instance without a disk, as after an undelete, has nothing to lose, and needs the order.
+    const bool is_fetched = fetched.contains(record->restore);
+    const bool is_restored = !record->restore.empty() && (is_fetched || record->host != HostId{});
+    if (is_restored && !is_fetched) view.add_ended("the restore of a disk of " + entry.name);
     if (!record->reset && !is_restored) continue;
     if (std::exchange(record->reset, false)) view.add_ended("the reset of " + entry.name);
     if (is_restored) {

@@ -17,6 +17,7 @@
 #include "agent/api/views/status_view.hpp"
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/backup/coordinator.hpp"
+#include "agent/leader/jobs/claims.hpp"
 #include "agent/leader/snapshots/recovered.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
@@ -314,8 +315,10 @@ struct Scaling {
 void stop_alone(const Call& call, Leader& leader, const DesiredResource& desired,
                 const InstanceName& name, std::vector<election::CatalogChange>& changes) {
   if (!find_lone_vm(desired)) {
-    changes.push_back({instance_stop_key(name),
-                       value_or(leader.desired().stopped_instances(), name, call.request.user)});
+    // A restore lifts the stop of an earlier one, but not that of a user.
+    const std::string by = value_or(leader.desired().stopped_instances(), name, call.request.user);
+    changes.push_back(
+        {instance_stop_key(name), is_stopped_without_data(by) ? call.request.user : by});
     return;
   }
   changes.append_range(withdraw_starts(desired.resource->name.value, leader.jobs().records()));

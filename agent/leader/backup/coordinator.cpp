@@ -530,6 +530,13 @@ void BackupCoordinator::await_switch(JobRound& round, jobs::Job job, const std::
   const Assignment open = check_switchover(round.cluster(), job, !canceled.empty());
   jobs_.transient_state(job).note = open.wait_reason;
   if (!open.permanent && !open.wait_reason.empty()) return;
+  // Data from different times is a problem, so such a job has failed, although it was canceled.
+  if (open.permanent && !canceled.empty() && may_have_mixed_data(round.cluster(), job)) {
+    job.clear_canceled();
+    return finish_job(round, job,
+                      canceled + ", and only some VMs may have the restored data. The resource " +
+                          "stays stopped. Run the restore again");
+  }
   const jobs::BackupJob& details = job.backup();
   // A failed restore must not leave a service down that it found running.
   const bool starts = open.permanent ? details.was_running() : details.start();

@@ -16,6 +16,8 @@ constexpr std::string_view gave_no_data = ", which gave it no data";
 const Instance* find_lone_subject(const jobs::Job& job, const Desired& desired) {
   const InstanceName name{std::string(intents_of(job)[0].instance)};
   if (!job.resource().empty() || name.value.empty()) return nullptr;
+  if (const DesiredResource* known = desired.find({job.request().resource()}))
+    return find_by(known->instances, &Instance::name, name);
   for (const auto& [resource, declared] : desired.resources()) {
     if (const Instance* found = find_by(declared.instances, &Instance::name, name)) return found;
   }
@@ -47,8 +49,11 @@ bool must_hold(const jobs::Job& job, const DesiredResource& resource, const Inst
   // The other instances of a new resource wait for restores of their own.
   if (!includes_instance(job, vm.name.value))
     return is_resource_stopped && vm.stateful && !has_data(vm.name, desired, {});
+  // Only a disk that the cluster manages has a record, which shows whether it has data.
+  const bool would_start_empty =
+      vm.stateful && storage_traits(vm.disk).managed && !has_data(vm.name, desired, {});
   return is_resource_stopped || desired.stopped_instances().contains(vm.name) ||
-         (record != nullptr && record->abandoned);
+         would_start_empty || (record != nullptr && record->abandoned);
 }
 
 }  // namespace
@@ -102,6 +107,10 @@ bool has_data(const InstanceName& name, const Desired& desired,
   });
 }
 
+bool is_stopped_without_data(const std::string& stopped_by) {
+  return stopped_by.ends_with(gave_no_data);
+}
+
 std::vector<election::CatalogChange> release_held_instances(const jobs::Claim& claim,
                                                             const jobs::Job& job,
                                                             bool has_succeeded,
@@ -116,7 +125,7 @@ std::vector<election::CatalogChange> release_held_instances(const jobs::Claim& c
     const std::string* stopped_by = find_value(desired.stopped_instances(), vm.name);
     if (has_succeeded &&
         std::ranges::contains(job.parts(), vm.name.value, &backup::Part::instance)) {
-      if (stopped_by != nullptr && stopped_by->ends_with(gave_no_data))
+      if (stopped_by != nullptr && is_stopped_without_data(*stopped_by))
         changes.push_back({.key = instance_stop_key(vm.name), .value = std::nullopt});
     } else if (vm.stateful && !starts_all && stopped_by == nullptr &&
                !has_data(vm.name, desired, observed)) {

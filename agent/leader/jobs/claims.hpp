@@ -30,6 +30,9 @@ inline constexpr std::uint32_t job_claims_level = 2;
 [[nodiscard]] bool has_data(const InstanceName& name, const Desired& desired,
                             const std::vector<Observed>& observed);
 
+// True if an instance was stopped under this name by a job that gave it no data, and not by a user.
+[[nodiscard]] bool is_stopped_without_data(const std::string& stopped_by);
+
 // Returns the changes that go with the end of a job. A held stateful instance that has got no data
 // stays stopped, so that no periodic apply starts it empty. A later restore lifts that stop.
 // `job` is the record with its parts, before its end.

@@ -19,6 +19,7 @@ namespace cierzo {
 namespace {
 
 constexpr Duration task_silence_limit = std::chrono::seconds(20);
+constexpr Duration late_answer_limit = std::chrono::seconds(1);
 constexpr Duration task_kept_for = std::chrono::minutes(1);
 constexpr Duration failed_step_retry = std::chrono::minutes(1);
 constexpr std::ptrdiff_t running_queries_max = 8;
@@ -118,9 +119,11 @@ void JobCoordinator::hold_instances(const jobs::Job& job, bool is_former,
       find_claimed(claim, job.resource(), deps_.desired) == nullptr ||
       has(deps_.mutations, Mutation::rule_39_3_unheld))
     return;
+  const std::string holder =
+      name_job(job) + (is_former ? ", until every host has joined or is confirmed lost" : "");
   for (const std::string& name : claim.held()) {
     if (!is_former || !has_data({name}, deps_.desired, cluster.observed))
-      cluster.jobs.held.emplace(InstanceName{name}, name_job(job));
+      cluster.jobs.held.emplace(InstanceName{name}, holder);
   }
 }
 
@@ -151,9 +154,11 @@ void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
     }
     // The planner switches the disks, so only it knows what that waits for.
     if (job.state() != jobs::SWITCHING) continue;
+    std::set<std::string_view> switched;
+    for (const backup::Part& part : job.parts()) switched.insert(part.instance());
     const auto stalls_job = [&](const Blocked& blocked) {
       return blocked.reason.code != ReasonCode::action_in_progress &&
-             std::ranges::contains(job.parts(), blocked.instance.value, &backup::Part::instance);
+             switched.contains(blocked.instance.value);
     };
     const auto stalled = std::ranges::find_if(plan.blocked, stalls_job);
     transient_state(job).progress = stalled == plan.blocked.end() ? "" : stalled->reason.text;
@@ -201,6 +206,8 @@ void JobCoordinator::received(HostId from, const JobMessage& bytes) {
   if (has_ended(task.status.state())) return;
   const bool is_unknown = status.state() == jobs::STATE_UNSPECIFIED;
   const bool was_running = task.status.state() == jobs::RUNNING;
+  // The answer to a poll from before the task's start may arrive after a later answer.
+  if (is_unknown && was_running && deps_.executor.now() - task.answered < late_answer_limit) return;
   const bool is_first = !std::exchange(task.has_answered, true);
   task.answered = deps_.executor.now();
   jobs::Output lines = std::move(*task.status.mutable_output());
@@ -388,6 +395,7 @@ void JobCoordinator::end_former_jobs(JobRound& round) {
     if (!claim_of(job).held().empty() && !std::ranges::all_of(round.cluster().hosts, has_reported))
       continue;
     cancel_tasks(job);
+    kind_of(job).end_for_recovery(round, job);
     round.finish(records_.at(id), jobs::FAILED, records_.at(id).message());
   }
 }

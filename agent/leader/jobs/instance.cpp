@@ -298,6 +298,13 @@ class InstanceJobs final : public JobKind {
     RequestJob(round, planned_, std::move(job)).advance();
   }
 
+  // A VM that was stopped before its rescue must not boot from its own disk.
+  void end_for_recovery(JobRound& round, const jobs::Job& job) override {
+    const InstanceName name{job.request().instance()};
+    if (job.request().was_stopped() && find_owner(deps_.desired, name))
+      round.changes[instance_stop_key(name)] = job.user();
+  }
+
   void announce_end(const jobs::Job& job) const override {
     deps_.events.add("job", job.request().instance(), job.message());
   }

@@ -34,6 +34,8 @@ class JobKind : public Controller {
   // resource may be gone; see JobRound::resource_of(). The default is for a kind that has to follow
   // its work to the end: it calls advance(), which finds the error in cancel_reason().
   virtual void abort(JobRound& round, jobs::Job job, const std::string& error);
+  // Is called once for a job of a former cluster, which takes no more steps, before it ends.
+  virtual void end_for_recovery(JobRound& /*round*/, const jobs::Job& /*job*/) {}
   // Returns the message of a job that fails with this error.
   [[nodiscard]] virtual std::string describe_failure(const jobs::Job& /*job*/,
                                                      const std::string& error) const {

@@ -1,5 +1,6 @@
 #include "agent/leader/jobs/switchover.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/cluster/backup_records.hpp"
@@ -68,6 +69,15 @@ std::vector<DiskRecord> withdraw_switchover(const ClusterState& cluster, const j
     record.restore_host = {};
   }
   return records;
+}
+
+bool may_have_mixed_data(const ClusterState& cluster, const jobs::Job& job) {
+  const StateIndex index(cluster);
+  return job.parts_size() > 1 && std::ranges::any_of(job.parts(), [&](const backup::Part& part) {
+           const HostView* host = index.host({part.host()});
+           return host == nullptr || !StateIndex::answers(*host) ||
+                  find_retained(host, part.disk_id()) == nullptr;
+         });
 }
 
 // The planner clears a restore from the disk record when it is done, and when it is canceled. Only

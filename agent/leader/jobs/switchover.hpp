@@ -21,6 +21,9 @@ struct Switchover {
 [[nodiscard]] std::vector<DiskRecord> withdraw_switchover(const ClusterState& cluster,
                                                           const jobs::Job& job);
 
+// True if the job has several instances, and one of them may have been switched.
+[[nodiscard]] bool may_have_mixed_data(const ClusterState& cluster, const jobs::Job& job);
+
 // Checks the progress of the switchover. The wait reason is empty once it is complete, and is
 // `permanent` if it has failed. A canceled job does not wait for a host that is not responding.
 [[nodiscard]] Assignment check_switchover(const ClusterState& cluster, const jobs::Job& job,

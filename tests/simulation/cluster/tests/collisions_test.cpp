@@ -3,7 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
+#include <ranges>
 #include <stdexcept>
 
 #include "agent/api/route_table.hpp"
@@ -389,7 +391,7 @@ TEST_F(Collisions, ANewVmWaitsForAnOldOneOnAHostWhoseAgentIsStopped) {
   ask("DELETE", "/v1/resources/db?purge=true");
   apply(manifest("db", "data: {ip: 10.1.0.1, image: mini.qcow2, stateful: true}"));
   pass(30s);
-  EXPECT_THAT(cluster_.open_plan(), HasSubstr("db-vm-1 is no longer declared"));
+  EXPECT_THAT(cluster_.open_plan(), HasSubstr("db-vm-1 still uses the address"));
   cluster_.inject(fault::StartAgent{host});
   await([this] { return runs({"db-data-1"}); });
 }
@@ -411,6 +413,76 @@ TEST_F(Collisions, TwoVmsCanSwapTheirAddresses) {
               testing::Contains("10.1.0.2"));
 }
 
+TEST_F(Collisions, AnAddressStaysTakenThroughAStoppedAgentAndANewLeader) {
+  apply(manifest("db", one_vm));
+  settle();
+  const HostId host = cluster_.host_of_vm(db_vm).value();
+  cluster_.inject(fault::StopAgent{host});
+  pass(10s);
+  change_leader();
+  apply(manifest("db", "vm: {ip: 10.1.0.2, image: mini.qcow2, stateful: true}"));
+  apply(manifest("heir", one_vm));
+  pass(30s);
+  EXPECT_FALSE(runs({"heir-vm-1"}));
+  cluster_.inject(fault::StartAgent{host});
+  await([this] { return runs({"heir-vm-1"}); });
+}
+
+TEST_F(Collisions, AVmGivesUpItsFormerMacAddressBeforeAnotherStartsWithIt) {
+  const auto with_mac = [](const std::string& name, int ip, int mac) {
+    return manifest(name, fmt::format("vm: {{ip: 10.1.0.{}, image: mini.qcow2}}", ip),
+                    fmt::format("    starting_mac_address: '52:54:00:00:00:0{}'\n", mac));
+  };
+  apply(with_mac("db", 1, 1));
+  settle();
+  apply(with_mac("db", 1, 2));
+  apply(with_mac("heir", 2, 1));
+  settle();
+  EXPECT_TRUE(runs({"heir-vm-1"}));
+  EXPECT_THAT(cluster_.provider(cluster_.host_of_vm(db_vm).value()).addresses(db_vm),
+              testing::Contains("52:54:00:00:00:02"));
+}
+
+TEST_F(Collisions, AVmThatWasDeclaredBeforeItsRestoreDoesNotStartEmpty) {
+  const std::uint64_t first = back_up(manifest("db", one_vm));
+  purge();
+  ask("POST", "/v1/maintenance", R"({"on":true})");
+  apply(manifest("db", one_vm));
+  const std::string id = begin_backup_job("/restore");
+  ask("POST", "/v1/maintenance", "{}");
+  pass(10s);
+  EXPECT_FALSE(runs(db_vm));
+  EXPECT_EQ(end_of(id).state(), api::JobState::succeeded);
+  settle();
+  EXPECT_EQ(data(db_vm).front(), first);
+}
+
+TEST_F(Collisions, ARestoreThatIsCanceledBetweenTwoVmsFailsAndStartsNone) {
+  back_up(manifest("db", "vm: {ips: 10.1.0.1-2, image: mini.qcow2, stateful: true}",
+                   "    disk_mode: local\n"));
+  const InstanceName second{"db-vm-2"};
+  const HostId host = cluster_.host_of_vm(second).value();
+  ASSERT_NE(cluster_.host_of_vm(db_vm), host);
+  const std::string id = begin_backup_job("/restore");
+  await_state(id, jobs::SWITCHING);
+  ask("POST", "/v1/maintenance", fmt::format(R"({{"on":true,"host":"node{}"}})", host.value));
+  pass(1min);
+  ask("POST", "/v1/jobs/" + id + "/cancel");
+  EXPECT_EQ(end_of(id).state(), api::JobState::failed);
+  EXPECT_THAT(job(id).message(), HasSubstr("only some VMs"));
+  pass(20s);
+  EXPECT_FALSE(runs(db_vm));
+}
+
+TEST_F(Collisions, ARecoveryRevivesNoRestoreOfARetainedDisk) {
+  back_up(manifest("db", one_vm, "    disk_mode: local\n"));
+  EXPECT_EQ(end_of(begin_backup_job("/restore")).state(), api::JobState::succeeded);
+  settle();
+  const std::string id = view_of<api::DisksView>(ask("GET", "/v1/disks")).disks(0).id();
+  ask("POST", "/v1/disks/restore", fmt::format(R"({{"instance":"db-vm-1","id":"{}"}})", id));
+  EXPECT_THAT(recover_after([] {}), HasSubstr("the restore of a disk of db-vm-1"));
+}
+
 class CollisionsAtLevel1 : public Collisions {
  protected:
   CollisionsAtLevel1() : Collisions(1) {}
@@ -430,18 +502,21 @@ TEST_F(CollisionsAtLevel1, NothingNewIsStoredOrShownAndANewResourceIsStillHeld) 
   EXPECT_EQ(end_of(id).state(), api::JobState::failed);
 }
 
-// Each of these seeds passes with the rule, which `tests/run clusters` shows.
-TEST(CollisionRuns, FindEachRuleThatIsSwitchedOff) {
+// Any change of the agents' timing moves the seeds that find a fault, so each search only begins
+// at one that did. `tests/run clusters` shows that the seeds pass with the rules.
+TEST(CollisionRuns, FindEachRuleThatIsSwitchedOffWithin500Seeds) {
   log::start(log::Level::error);
-  const std::map<std::string, std::uint64_t> seeds{
+  const std::map<std::string, std::uint64_t> first_seeds{
       {"39-1", 52}, {"39-2", 34}, {"39-3", 3}, {"40", 43}};
-  for (const auto& [rule, seed] : seeds) {
-    CollisionRun schedule = collision_run_of(seed);
-    schedule.cluster.mutations.set(static_cast<std::size_t>(*election::mutation_named(rule)));
-    EXPECT_THAT(run(schedule).failures,
-                testing::Contains(HasSubstr(rule == "40" ? "S2: " : "data: ")))
-        << "rule " << rule << "; find a seed with: cluster_simulation --collisions 1 --mutate "
-        << rule;
+  for (const auto& [rule, first] : first_seeds) {
+    const auto finds_fault = [&](std::uint64_t seed) {
+      CollisionRun schedule = collision_run_of(seed);
+      schedule.cluster.mutations.set(static_cast<std::size_t>(*election::mutation_named(rule)));
+      return std::ranges::any_of(run(schedule).failures, [&](const std::string& failure) {
+        return failure.contains(rule == "40" ? "S2: " : "data: ");
+      });
+    };
+    EXPECT_TRUE(std::ranges::any_of(std::views::iota(first, first + 500), finds_fault)) << rule;
   }
 }
 

@@ -152,7 +152,7 @@ TEST_F(Drill, a_repeated_request_kills_nothing_more) {
   declare(replicated);
   const auto drill = [&] { return parse<api::DrillAnswer>(post(R"({"request_id":"a"})")); };
   const api::DrillAnswer first = drill();
-  EXPECT_PRED_FORMAT2(IsSubstring, "(drill) has not ended", post());
+  EXPECT_PRED_FORMAT2(IsSubstring, "cannot drill crm: the drill job ", post());
   finish(first);
   EXPECT_EQ(finish(drill()).id(), first.job().id());
   EXPECT_EQ(cluster.host_of_vm(vm), node2);
