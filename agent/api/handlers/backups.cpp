@@ -176,6 +176,7 @@ void add_rows(const Leader& leader, const std::string& repository, const jobs::S
     row.set_only_instance(listed.only_instance());
     const auto history = histories.find(listed.resource());
     row.set_predecessor(!row.other_cluster() && history != histories.end() &&
+                        leader.desired().find_declared({listed.resource()}) != nullptr &&
                         history->second.lineage() != listed.lineage());
   }
 }

@@ -317,7 +317,7 @@ void BackupCoordinator::abort(JobRound& round, jobs::Job job, const std::string&
     return await_switch(round, std::move(job), error);
   }
   const bool has_tasks = job.state() == jobs::RUNNING;
-  if (has_tasks) jobs_.cancel_tasks(job);
+  if (has_tasks && !round.end_tasks(job)) return jobs_.cancel(job, error);
   const bool was_fetching = has_tasks && job.kind() == jobs::RESTORE;
   finish_job(round, std::move(job), error + (was_fetching ? ". No disk was replaced" : ""));
 }
@@ -329,9 +329,18 @@ std::string BackupCoordinator::describe_failure(const jobs::Job& job,
 
 void BackupCoordinator::end_round(JobRound& round) {
   create_due_jobs(round);
+  stale_locks_.remove(round, records_);
   for (const auto& [name, history] : records_.histories) {
-    if (!deps_.desired.resources().contains({name}) && !deps_.desired.unreadable().contains({name}))
+    if (deps_.desired.resources().contains({name}) || deps_.desired.unreadable().contains({name}))
+      continue;
+    // The former names stay, or the resource's earlier backups would pass for those of another.
+    backup::History left;
+    *left.mutable_former_names() = history.former_names();
+    if (left.former_names().empty()) {
       round.changes[backup_history_key(name)] = std::nullopt;
+    } else if (left.ByteSizeLong() != history.ByteSizeLong()) {
+      put_history(round, name, left);
+    }
   }
 }
 
@@ -574,7 +583,13 @@ void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::st
     note_result(job, result, deps_.wall_seconds(), cluster_id(), history);
     put_history(round, job.resource(), history);
   }
+  // The record of a failed job keeps only its hosts, which may have left locks.
+  std::set<std::uint32_t> hosts;
+  for (const backup::Part& part : job.parts()) {
+    if (!error.empty() && part.host() != 0) hosts.insert(part.host());
+  }
   job.clear_parts();
+  for (const std::uint32_t host : hosts) job.add_parts()->set_host(host);
   // Routine pruning would push the other jobs out of the list.
   const bool is_routine = job.kind() == jobs::PRUNE && job.user().empty() && error.empty();
   if (!is_routine || !result.backups().empty()) round.ended.push_back(job);

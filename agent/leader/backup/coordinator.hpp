@@ -7,6 +7,7 @@
 #include <string>
 
 #include "agent/cluster/backup_records.hpp"
+#include "agent/leader/backup/stale_locks.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 
 namespace cierzo {
@@ -63,6 +64,7 @@ class BackupCoordinator final : public JobKind {
   std::set<InstanceName> without_capacity_;  // The instances that lacked capacity in the last plan.
   // The resources that have lost a disk or are being deleted.
   std::set<std::string> lineages_to_end_;
+  StaleLocks stale_locks_;
   std::string original_id_;  // The cluster's ID before its first recovery; usually empty.
   std::optional<std::int64_t> clock_offset_;  // The wall clock minus the monotonic one, in seconds.
 };

@@ -342,7 +342,8 @@ Computation& JobCoordinator::computation(const jobs::Job& job) {
 }
 
 void JobCoordinator::cancel(const jobs::Job& job, const std::string& reason) {
-  if (transient_state(job).canceled.empty()) transient_state(job).canceled = reason;
+  if (!transient_state(job).canceled.empty()) return;
+  transient_state(job).canceled = reason;
   advance_soon();
 }
 

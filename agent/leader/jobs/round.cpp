@@ -14,6 +14,7 @@ namespace {
 
 // A job that has ended keeps this many lines in the catalog.
 constexpr std::uint64_t stored_lines_max = 20;
+constexpr Duration cleanup_limit = std::chrono::minutes(2);
 
 }  // namespace
 
@@ -66,6 +67,24 @@ PolledParts JobRound::poll_parts(const jobs::Job& job, const PartTasks& tasks) {
     polled.warnings.append_range(status.warnings());
   }
   return polled;
+}
+
+// A host that is lost cleans up by itself, when no leader polls the task.
+bool JobRound::end_tasks(jobs::Job& job) {
+  coordinator.cancel_tasks(job);
+  std::string open;
+  for (int part = 0; part < job.parts_size(); ++part) {
+    const HostView* host = find_by(cluster().hosts, &HostView::id, HostId{job.parts(part).host()});
+    if (host == nullptr || host->state == HostState::lost) continue;
+    const std::string id = task_id(job, part);
+    if (!has_ended(coordinator.start_or_poll_task(id, host->id, nullptr).state()) &&
+        !coordinator.is_unknown_to_host(id))
+      open = host->name + " is still cleaning up";
+  }
+  if (open.empty()) return true;
+  if (!coordinator.record_wait(job, open, cleanup_limit)) return false;
+  job.add_warnings(open);
+  return true;
 }
 
 void JobRound::put(jobs::Job job) {

@@ -66,6 +66,10 @@ struct JobRound {
   // Starts or polls the task of each part. No task is started once one has failed.
   [[nodiscard]] PolledParts poll_parts(const jobs::Job& job, const PartTasks& tasks);
 
+  // Cancels the job's tasks, and returns true once they have cleaned up. After some time, it adds a
+  // warning to `job` and returns true all the same.
+  [[nodiscard]] bool end_tasks(jobs::Job& job);
+
   // Adds the job's new record to `changes` and to `jobs`.
   void put(jobs::Job job);
   // Copies the last lines of the task's output to the record, which outlasts the task.

@@ -8,7 +8,6 @@ namespace {
 
 // How long a job waits for a VM or for a report. Waiting for other jobs has no limit.
 constexpr Duration rehearsal_wait_limit = std::chrono::minutes(10);
-constexpr Duration rehearsal_cleanup_limit = std::chrono::minutes(2);
 constexpr Duration rehearsal_capacity_interval = std::chrono::seconds(3);
 
 class Rehearsals final : public JobKind {
@@ -140,22 +139,9 @@ class Rehearsals final : public JobKind {
     enter_state(round, job, jobs::DELETING);
   }
 
-  // A task ends only when its VMs and files are gone. A lost host removes them by itself.
-  // (rule H4: rehearsal cleanup)
+  // A task ends only when its VMs and files are gone. (rule H4: rehearsal cleanup)
   void await_cleanup(JobRound& round, jobs::Job& job) {
-    jobs_.cancel_tasks(job);
-    std::string open;
-    for (int i = 0; i < job.parts_size(); ++i) {
-      const HostView* host =
-          find_by(round.cluster().hosts, &HostView::id, HostId{job.parts(i).host()});
-      if (host == nullptr || host->state == HostState::lost) continue;
-      const std::string id = task_id(job, i);
-      if (!has_ended(jobs_.start_or_poll_task(id, host->id, nullptr).state()) &&
-          !jobs_.is_unknown_to_host(id))
-        open = host->name + " is removing the copy";
-    }
-    if (!open.empty() && !jobs_.record_wait(job, open, rehearsal_cleanup_limit)) return;
-    if (!open.empty()) job.add_warnings(open);
+    if (!round.end_tasks(job)) return;
     round.finish(job, job.rehearsal().passed() ? jobs::SUCCEEDED : jobs::FAILED, job.message());
   }
 

@@ -226,8 +226,11 @@ void SnapshotCoordinator::abort(JobRound& round, jobs::Job job, const std::strin
   }
   const DesiredResource* desired = unusable.empty() ? round.resource_of(job) : nullptr;
   if (desired && job.state() == jobs::SWITCHING) return stop_and_fail(round, job, error);
-  if (!desired || job.kind() != jobs::SNAPSHOT_DELETE || job.state() != jobs::RUNNING)
+  if (!desired || job.kind() != jobs::SNAPSHOT_DELETE || job.state() != jobs::RUNNING) {
+    if (job.state() == jobs::RUNNING && !round.end_tasks(job)) return jobs_.cancel(job, error);
+    if (!job.canceled().empty()) job.clear_hint();  // It is advice for a failure.
     return fail(round, job, error);
+  }
   Step step{round, std::move(job), *desired};
   await_deletion(step, true);
 }
@@ -465,6 +468,7 @@ void SnapshotCoordinator::stop_and_fail(JobRound& round, jobs::Job job, const st
   } else {
     round.set_ensure(job, Ensure::stopped, "because the " + describe_snapshot_job(job) + " failed");
   }
+  job.clear_canceled();  // Such disks are a problem, even if a user has canceled the job.
   job.set_hint("repeat the rollback" +
                (job.snapshot().has_taken()
                     ? ", or undo it: " + rollback_command(job, job.snapshot().taken())

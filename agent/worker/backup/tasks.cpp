@@ -208,7 +208,8 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& 
     case jobs::INSPECT:
       return inspect_backup(context);
     case jobs::UNLOCK:
-      return repository.remove_locks();
+      return context.task.keeps_live_locks() ? repository.remove_stale_locks()
+                                             : repository.remove_locks();
     default:
       refuse("this host does not know that kind of task; upgrade its agent");
   }

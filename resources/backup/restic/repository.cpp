@@ -271,13 +271,13 @@ std::string Restic::run(const Words& arguments, Duration limit, std::string* err
   return output;
 }
 
-// `restic unlock` removes the locks of dead processes of this host, and those that nobody has
-// refreshed for 30 minutes.
+void Restic::remove_stale_locks() const { run({"unlock"}, query_limit); }
+
 void Restic::retry_after_unlock(const std::function<void()>& work) const {
   const Outcome first = guarded(work);
   if (first.ok()) return;
   if (first.kind != FailureKind::already_exists) throw Refused{first};
-  run({"unlock"}, query_limit);
+  remove_stale_locks();
   work();
 }
 

@@ -96,6 +96,9 @@ class Restic {
   void remove(const Words& snapshots);
   // Removes all locks, also those of programs that still run.
   void remove_locks();
+  // Removes the locks of dead processes of this host, and those that nobody has refreshed for
+  // 30 minutes.
+  void remove_stale_locks() const;
 
  private:
   [[nodiscard]] Words environment() const;

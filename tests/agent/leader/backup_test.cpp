@@ -135,7 +135,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   std::map<std::string, Time> tasks_;  // When each one ends.
   std::vector<jobs::Task> started_;
   std::vector<std::string> canceled_, hooks_;
-  Duration task_takes_ = 20s;
+  Duration task_takes_ = 20s, cleanup_takes_ = 0s;
   std::uint64_t free_memory_kib_ = 0;
   bool fails_ = false, silent_ = false, damaged_ = false;
 
@@ -143,7 +143,11 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   bool send(HostId to, const PeerMessage& sent) override {
     jobs::Message message, reply;
     message.ParseFromString(std::get<JobMessage>(sent).bytes);
-    if (message.has_cancel()) canceled_.push_back(message.cancel());
+    if (message.has_cancel() && !std::ranges::contains(canceled_, message.cancel())) {
+      canceled_.push_back(message.cancel());
+      if (tasks_.contains(message.cancel()))
+        tasks_[message.cancel()] = executor_.now() + cleanup_takes_;
+    }
     free_memory_kib_ = message.free_memory_kib();
     if (silent_ || message.has_cancel()) return true;
     const std::string id = message.has_start() ? message.start().id() : message.poll();
@@ -304,6 +308,29 @@ TEST_F(BackupJobs, AFailureIsReportedAndRetriedAndNeverCounts) {
   run_for(1min);
   EXPECT_EQ(started(jobs::BACKUP), 2);
   EXPECT_EQ(history().backup_error(), "");
+}
+
+TEST_F(BackupJobs, ACanceledJobEndsOnlyOnceItsHostHasCleanedUp) {
+  cleanup_takes_ = 10s;
+  run_for(5s);
+  const std::string id = leader_->ordered_ids().back();
+  leader_->cancel(leader_->records().at(id), "it was canceled");
+  run_for(8s);
+  EXPECT_EQ(leader_->progress(leader_->records().at(id)).message(),
+            "waiting: node1 is still cleaning up");
+  run_for(4s);
+  EXPECT_EQ(leader_->records().at(id).state(), jobs::FAILED);
+}
+
+TEST_F(BackupJobs, TheHostOfAFailedJobRemovesItsStaleLocksOnceFromLevel2On) {
+  run_for(5s);
+  tasks_.clear();
+  run_for(10s);
+  EXPECT_EQ(started(jobs::UNLOCK), 0) << "an older host would remove all locks";
+  commit({{election::format_level_key, "2"}});
+  run_for(5min);
+  ASSERT_EQ(started(jobs::UNLOCK), 1);
+  EXPECT_TRUE(std::ranges::find(started_, jobs::UNLOCK, &jobs::Task::kind)->keeps_live_locks());
 }
 
 TEST_F(BackupJobs, AJobFailsWhenItsHostForgetsItOrFallsSilent) {

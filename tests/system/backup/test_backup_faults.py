@@ -95,7 +95,7 @@ def test_the_backup_after_a_canceled_one_has_all_changes(cluster, store):
     store.shell("echo unsaved >/store/note; sync")
     job_id = begin(cluster, *SLOW, step="storing the root disk")
     cluster.agentctl(cluster.leader(), "job", "cancel", job_id, seconds=backups.SECONDS)
-    cluster.wait_until(lambda: backups.leftovers(cluster) == [], 30, "the capture has ended")
+    assert backups.leftovers(cluster) == []
     assert "full" not in backups.create(cluster, "db")["notes"]
     backup(cluster, "extract", "db", "/store/note", copy := cluster.directory / "note")
     assert copy.read_text("utf-8") == "unsaved\n"
@@ -118,6 +118,18 @@ def test_a_backup_is_canceled_for_a_live_migration(cluster, store):
     assert_interrupted(cluster, job_id, "was canceled because of")
     assert store.primary() is not source
     assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot
+
+
+def test_a_host_removes_the_lock_that_its_crash_has_left(cluster, store):
+    job_id = begin(cluster, *SLOW, step="storing the root disk")
+    locks = cluster.directory / "nas" / "locks"
+    cluster.wait_until(lambda: backups.job(cluster, job_id)["done_bytes"] > 4 << 20, 30,
+                       "restic has its lock")
+    (host := store.primary()).power_cut()
+    assert_interrupted(cluster, job_id, f"{host.name} was lost")
+    assert list(locks.iterdir())
+    cluster.boot(host)
+    cluster.wait_until(lambda: not list(locks.iterdir()), 60, "the lock is gone")
 
 
 def test_a_power_cut_during_a_backup_leaves_a_lock_that_can_be_removed(cluster, store):

@@ -48,6 +48,14 @@ def test_a_backup_from_before_the_rename_is_restored(cluster, store):
     assert store.read() == "saved"
 
 
+def test_a_backup_from_before_the_rename_outlives_the_deletion(cluster, store):
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "books")
+    samples.wait_until_deleted(cluster, "books")
+    assert [(row["resource"], row["predecessor"]) for row in backups.listed(cluster)] == [("books", False)]
+    backup(cluster, "restore", "books", "--yes")
+    assert store.read() == "saved"
+
+
 def test_a_deleted_resource_is_restored_with_the_names_of_its_vms(cluster, store):
     store.write("renamed")
     backups.create(cluster, "books")
