@@ -143,7 +143,8 @@ std::vector<std::string> warn_of_jobs(const Leader& leader, const DesiredResourc
     return entry.second.resource() == resource.name.value &&
            !leader.jobs().claim_of(entry.second).held().empty();
   };
-  if (wanted == Ensure::running && std::ranges::any_of(leader.jobs().records(), holds_it))
+  if (wanted == Ensure::running && (resource.ensure == Ensure::stopped ||
+                                    std::ranges::any_of(leader.jobs().records(), holds_it)))
     intent.uses = Use::starts;
   return meet_open_jobs({intent}, leader.jobs().records()).value();
 }

@@ -34,7 +34,7 @@ JobMeeting meet_open_jobs(const std::vector<Collision>& collisions, const std::s
         break;
       case CollisionAnswer::interrupts:
         warnings.push_back(name_job(*job) +
-                           " may fail, because this interrupts a VM that it reads");
+                           " may fail, because this starts or interrupts a VM that it reads");
         break;
     }
   }
@@ -75,13 +75,17 @@ std::vector<Intent> intents_of_change(const DesiredResource& before, const Desir
   std::vector<Intent> intents;
   if (was == Ensure::running && (restarts || is == Ensure::stopped))
     intents.push_back({.uses = Use::interrupts, .resource = name});
+  if (was == Ensure::stopped && is == Ensure::running)
+    intents.push_back({.uses = Use::starts, .resource = name});
   std::unordered_map<std::string_view, const Instance*> declared;
   for (const Instance& vm : after.instances) declared.emplace(vm.name.value, &vm);
   for (const Instance& vm : before.instances) {
     const Instance* next = value_or(declared, vm.name.value);
-    if (next == nullptr || !has_same_disks(vm, *next))
-      intents.push_back(
-          {.uses = Use::redeclares_disks, .resource = name, .instance = vm.name.value});
+    if (next == nullptr || !has_same_disks(vm, *next)) {
+      intents.push_back({.uses = Use::redeclares_disks | (next == nullptr ? Use::interrupts : 0U),
+                         .resource = name,
+                         .instance = vm.name.value});
+    }
     if (is == Ensure::running && cluster.jobs.held.contains(vm.name))
       intents.push_back({.uses = Use::starts, .resource = name});
   }

@@ -58,7 +58,7 @@ constexpr auto conflict_table = [] {
       // A command, or the job for one VM, meets a job.
       {starts, replaces_disks, Shared::instance, Among::all, Is::waits},
       {rescues, replaces_disks, Shared::instance, Among::all, Is::refused},
-      {interrupts | redeclares_disks, reads_vms, Shared::instance, Among::begun, Is::interrupts},
+      {starts | interrupts, reads_vms, Shared::instance, Among::begun, Is::interrupts},
       {redeclares_disks | swaps_disk, replaces_disks, Shared::instance, Among::all, Is::refused},
       {swaps_disk, works_on_disks, Shared::instance, Among::begun, Is::refused},
       {purges_disk, replaces_disks, Shared::fetched_disk, Among::all, Is::refused},

@@ -271,6 +271,19 @@ TEST_F(Collisions, AChangeOfTheDisksIsRefusedWithTheNameOfTheRestore) {
   EXPECT_THAT(apply(manifest("db", one_vm)), HasSubstr("unchanged"));
 }
 
+TEST_F(Collisions, AStartNamesTheBackupThatReadsTheStoppedVm) {
+  back_up(manifest("db", one_vm));
+  for (const bool applies : {true, false}) {
+    ask("POST", "/v1/resources/db/stop");
+    settle();
+    const std::string id = begin_backup_job("");
+    await_state(id, jobs::RUNNING);
+    EXPECT_THAT(applies ? apply(manifest("db", one_vm)) : ask("POST", "/v1/resources/db/start"),
+                HasSubstr("the backup job " + id + " may fail"));
+    (void)end_of(id);
+  }
+}
+
 TEST_F(Collisions, ACanceledBackupIsNoProblem) {
   back_up(manifest("db", one_vm, "    backup: {repo: nas, every: 1d}\n"));
   pass(70s);
@@ -507,7 +520,7 @@ TEST_F(CollisionsAtLevel1, NothingNewIsStoredOrShownAndANewResourceIsStillHeld) 
 TEST(CollisionRuns, FindEachRuleThatIsSwitchedOffWithin500Seeds) {
   log::start(log::Level::error);
   const std::map<std::string, std::uint64_t> first_seeds{
-      {"39-1", 52}, {"39-2", 34}, {"39-3", 3}, {"40", 43}};
+      {"39-1", 14}, {"39-2", 34}, {"39-3", 3}, {"40", 43}};
   for (const auto& [rule, first] : first_seeds) {
     const auto finds_fault = [&](std::uint64_t seed) {
       CollisionRun schedule = collision_run_of(seed);
