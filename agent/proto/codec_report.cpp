@@ -170,6 +170,7 @@ void describe(Table<Observed>& table) {
   table.add("lost_files", &Observed::lost_files);
   table.add("boot", &Observed::boot);
   table.add("addresses", &Observed::addresses);
+  table.add("has_used_disk", &Observed::has_used_disk);
   table.add("watchdog_reset", &Observed::watchdog_reset);
   table.add("disk_unfit", &Observed::disk_unfit);
   table.add("interfaces", &Observed::interfaces);

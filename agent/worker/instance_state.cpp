@@ -304,6 +304,8 @@ Observed LocalInstance::observe(const OutgoingMigration* migration, Time now) co
     if (replication.count > 0) seen.replication = aged(replication);
     seen.resource = metadata.resource;
     seen.incarnation = metadata.incarnation;
+    seen.has_used_disk =
+        local_disk && !local_disk->unused && local_disk->last == metadata.incarnation;
     seen.spec = metadata.spec;
     seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());

@@ -187,6 +187,7 @@ struct Observed {
   GuestBoot boot{};
   // The VM's present static IP addresses and its MAC addresses. (rule 40: exclusive addresses)
   std::set<std::string> addresses{};
+  bool has_used_disk = false;  // DiskUse::last names this VM, so it was let run on its disk.
 
   [[nodiscard]] bool takes_commands() const { return readiness == Readiness::ready; }
   [[nodiscard]] bool is_in_rescue() const { return !spec.rescue_cd.empty(); }

@@ -28,11 +28,13 @@ bool needs_record(const Instance& instance) {
 }
 
 // True when the report proves that a VM with this incarnation has run. A paused VM proves nothing,
-// because every VM is created paused and may be destroyed before it runs.
+// because every VM is created paused and may be destroyed before it runs, unless the guard has
+// paused it after it has used its disk. A recovered catalog may not know of that VM.
 bool has_run(const Observed& seen) {
   if (seen.arrival != Arrival::no) return false;
   if (seen.presence != Presence::absent) {
-    return seen.run != RunState::paused && seen.incarnation != Incarnation{};
+    const bool was_serving = seen.paused_under != 0 && seen.has_used_disk;
+    return (seen.run != RunState::paused || was_serving) && seen.incarnation != Incarnation{};
   }
   return !storage_traits(seen.disk).managed || (seen.has_local_disk && !seen.disk_unused);
 }

@@ -148,6 +148,9 @@ auto all(T& x) {
   CIERZO_BIND(53, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
               A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y, Z, AA, AB, AC,
               AD)
+  CIERZO_BIND(54, a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z,
+              A, B, C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q, R, S, U, V, W, X, Y, Z, AA, AB, AC,
+              AD, AE)
   static_assert(n < 0, "add a line for this number of fields");
 }
 #undef CIERZO_BIND
