@@ -173,9 +173,17 @@ Decision remove_unneeded_replicas(Context& ctx, const Subject& s) {
     const RecordedReplica* recorded = replica_on(record.replication, hosted.host->id);
     const bool is_current = recorded && recorded->generation == hosted.replica->generation;
     // A VM that may still be attached to an outdated replica would be paused by its removal.
+    // The VM of a deleted resource of the same name would then be unable to shut down.
+    const auto is_linked = [&](const Observed& vm) {
+      return vm.primary.unknown || vm.primary.link(hosted.replica->generation) != nullptr;
+    };
+    const auto is_linked_predecessor = [&](const Observed* seen) {
+      return seen->presence == Presence::present &&
+             is_from_deleted_resource(s.instance, seen->incarnation) && is_linked(*seen);
+    };
     const bool may_be_linked =
-        s.vm ? s.vm->primary.unknown || s.vm->primary.link(hosted.replica->generation)
-             : !s.copies.unknown.empty();
+        (s.vm ? is_linked(*s.vm) : !s.copies.unknown.empty()) ||
+        std::ranges::any_of(ctx.index.observed(s.name), is_linked_predecessor);
     // The sync on that host may be about to use the replica up.
     const bool is_reused = recorded && !recorded->in_sync && hosted.replica->complete;
     if (!is_current && (may_be_linked || is_reused)) continue;

@@ -62,7 +62,7 @@ class Collisions : public testing::Test {
   ClusterOptions make_options(std::uint32_t level) {
     ClusterOptions options;
     options.hosts = 5;
-    options.replicates = true;
+    options.migrates = options.replicates = true;
     options.checks_replicas = options.checks_disks = false;
     options.hypervisor.takes_snapshots = true;
     options.hypervisor.images["other.qcow2"] = "2";
@@ -368,6 +368,18 @@ TEST_F(Collisions, ARecoveryRevivesNoSwitchThatWasCanceled) {
   EXPECT_TRUE(runs(db_vm));
 }
 
+TEST_F(Collisions, AVmThatHasMovedSinceTheRecoveredCatalogResumes) {
+  apply(manifest("db", one_vm));
+  settle();
+  const HostId before = cluster_.host_of_vm(db_vm).value();
+  (void)recover_after([&] {
+    ask("POST", "/v1/instances/db-vm-1/migrate", "{}");
+    settle();
+  });
+  EXPECT_NE(cluster_.host_of_vm(db_vm).value(), before);
+  EXPECT_THAT(cluster_.open_plan(), IsEmpty());
+}
+
 TEST_F(Collisions, ARecoveryRepeatsNoResetOfASeat) {
   apply(
       "lab:\n  class: {ensure: running, ips: 10.8.0.10-20, image: mini.qcow2, roster: [ben], "
@@ -392,6 +404,19 @@ TEST_F(Collisions, ANewVmWaitsForTheAddressOfAnOldOneWhichStatusShows) {
   settle();
   EXPECT_TRUE(runs({"db-data-1"}));
   EXPECT_THAT(ask("GET", "/v1/status"), Not(HasSubstr("db-vm-1")));
+}
+
+// Without its replica, the old guest could not write, and would be powered off after minutes.
+TEST_F(Collisions, AnApplyDuringADeletionLeavesTheOldVmItsReplicaUntilItHasStopped) {
+  apply(manifest("db", one_vm));
+  settle();
+  ask("DELETE", "/v1/resources/db");
+  pass(1s);
+  apply(manifest("db", one_vm));
+  pass(5s);
+  EXPECT_THAT(ask("GET", "/v1/events"), Not(HasSubstr("close the replica")));
+  settle();
+  EXPECT_THAT(ask("GET", "/v1/events"), HasSubstr("retain a replica"));
 }
 
 TEST_F(Collisions, ANewVmWaitsForAnOldOneOnAHostWhoseAgentIsStopped) {
