@@ -111,6 +111,8 @@ void WriteModel::settle_job(const jobs::Job& job) {
       life.is_exact = true;
     } else if (!grant->is_delivered) {
       continue;  // A warning may say that this instance was left out.
+    } else if (!cluster_.host_of_vm(name)) {
+      continue;  // The disk that was seen may have been that of an earlier job for the same data.
     }
     life.grants.erase(grant);
   }
