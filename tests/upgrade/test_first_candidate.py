@@ -33,7 +33,7 @@ def write_records(cluster):
     return written
 
 
-def create_anew(cluster):
+def create_new_cluster(cluster):
     """Gives the hosts this release, and keeps nothing of the old cluster."""
     for host in cluster.hosts:
         host.power_cut()
@@ -65,7 +65,7 @@ def test_its_backup_is_restored_with_the_data():
         cluster.agentctl(leader, "stop", "db")
         backups.backup(cluster, "create", "db")
 
-        create_anew(cluster)
+        create_new_cluster(cluster)
         backups.add_repository(cluster, "nas", nas)
         backups.backup(cluster, "restore", "db", "--yes")
         cluster.agentctl(cluster.leader(), "start", "db",
