@@ -472,7 +472,11 @@ Outcome FakeReplication::change_replica(const InstanceName& name, const Replicat
     found->second.own_changes = SIZE_MAX;
     return {};
   }
-  const std::string id = retained_id(name, step.generation, promotes);
+  std::string id = retained_id(name, step.generation, promotes);
+  // A generation can repeat after an undelete, but the real store draws each ID at random.
+  const auto has_id = [&](const FakeDisks::Retained& disk) { return disk.listed.id == id; };
+  while (!promotes && std::ranges::any_of(host_.disks_.retained, has_id))
+    id = sha256(id).substr(0, id.size());
   bool is_own_base = false;
   if (found != replicas_.end()) {
     Stored& stored = found->second;

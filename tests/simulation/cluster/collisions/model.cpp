@@ -54,17 +54,22 @@ void WriteModel::allow(const InstanceName& name, std::optional<DiskData> content
 
 void WriteModel::follow_declarations(const Leader& leader, const election::Catalog& catalog,
                                      bool was_recovered) {
+  for (auto& [name, life] : lives_)
+    life.is_gone = life.is_gone || leader.desired().find(life.resource) == nullptr;
   for (const auto& [name, desired] : leader.desired().resources()) {
     if (desired.resource->ensure == Ensure::absent) continue;
     for (const Instance& vm : desired.instances) {
       Life& life =
-          lives_.try_emplace(vm.name, Life{.since = vm.since, .image = vm.image}).first->second;
+          lives_.try_emplace(vm.name, Life{.resource = name, .since = vm.since, .image = vm.image})
+              .first->second;
+      if (std::exchange(life.resource, name) != name) life.is_gone = false;  // It was renamed.
       if (std::exchange(life.image, vm.image) != vm.image) allow(vm.name, DiskData{});
-      if (std::exchange(life.since, vm.since) == vm.since || was_recovered ||
-          vm.since == Incarnation{})
-        continue;
+      // After a recovery, a new resource has no `since`, so that it adopts what is left.
+      const bool is_new =
+          std::exchange(life.since, vm.since) != vm.since && vm.since != Incarnation{};
+      if (!(std::exchange(life.is_gone, false) || is_new) || was_recovered) continue;
       if (!is_undeleted(catalog, vm)) {
-        life = {.since = vm.since, .image = vm.image, .was_replaced = true};
+        life = {.resource = name, .since = vm.since, .image = vm.image, .was_replaced = true};
       } else if (life.was_replaced) {  // Which of the deleted resources it is, is not followed.
         allow(vm.name, std::nullopt);
       }
@@ -103,7 +108,10 @@ void WriteModel::settle_job(const jobs::Job& job) {
     const DiskData* content = content_of(*grant, name);
     grant->is_open = false;
     if (job.state() != jobs::SUCCEEDED && !grant->is_delivered) continue;
-    if (!grant->is_delivered && content != nullptr && job.warnings().empty()) {
+    // A later job may have replaced the disk again before the model has looked.
+    const bool is_overtaken = std::ranges::any_of(
+        life.grants, [](const Grant& other) { return other.is_open && other.is_delivered; });
+    if (!grant->is_delivered && !is_overtaken && content != nullptr && job.warnings().empty()) {
       if (grant->was_stopped && grant->has_served)
         fail("data: " + name.value + " has served clients before job " + job.id() +
              " replaced its disk");

@@ -39,11 +39,13 @@ class WriteModel {
     bool has_served = false;  // A write was acknowledged since the job began.
   };
   struct Life {
+    ResourceName resource{};
     Incarnation since{};
     std::string image{};
     DiskData acknowledged{};
     bool is_exact = true;       // The next VM has these writes and no others.
     bool was_replaced = false;  // Another resource has had the name before.
+    bool is_gone = false;       // The deletion of its resource has ended.
     Incarnation vm{};           // The newest VM that has run.
     HostId host{};
     std::vector<Grant> grants{};
