@@ -26,7 +26,7 @@ std::vector<RoleName> apply_stateful_defaults(Resource& resource, const Type& ty
     const bool was_stateful = before && before->stateful == true;
     if (!role.autoscale && !role.overflows() && std::ranges::none_of(vms, loses_all_to_standby)) {
       role.stateful = !before || was_stateful || std::ranges::all_of(vms, &Instance::stateful);
-    } else if (was_stateful) {
+    } else if (was_stateful || (!before && !role.autoscale && !role.overflows())) {
       endangered.push_back(name);
     }
   }

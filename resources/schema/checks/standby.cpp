@@ -2,6 +2,7 @@
 
 #include "resources/desired/expand.hpp"
 #include "resources/desired/standby/support.hpp"
+#include "resources/desired/stateful_defaults.hpp"
 #include "resources/domain_xml/standby.hpp"
 
 namespace cierzo {
@@ -29,6 +30,14 @@ void check_standbys(const ResourceContext& context) {
                    "it never runs without a standby; add `standby: true`");
   }
   if (!resource.standby && !resource.any_role(has_standby)) return;
+  // Only the leader knows whether such a role is new.
+  Resource whole = resource;
+  for (const RoleName& name : apply_stateful_defaults(whole, context.type, nullptr)) {
+    if (!context.role_at.contains(name)) continue;
+    context.warn(name, ".standby",
+                 "a takeover discards the root disk, so a new role needs volumes for its data, or "
+                 "`stateful: false`");
+  }
   const std::vector<Instance> all = expand(with_all_slots(resource), context.type);
   for (const auto& [name, role] : resource.roles) {
     if (!context.role_at.contains(name) || !(resource.standby || has_standby(role))) continue;

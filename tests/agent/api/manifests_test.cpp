@@ -165,7 +165,13 @@ TEST_F(StatefulDefault, AppliesUnlessTheDisksAreDisposable) {
   EXPECT_EQ(emptied(with(", standby: true" + volume_)), 0);
   EXPECT_EQ(emptied(with(", stateful: false")), 2);
   EXPECT_EQ(emptied(with(autoscaled_)), 2);
-  EXPECT_EQ(emptied(with(", standby: true")), 2);
+  EXPECT_EQ(emptied(with(", stateful: false, standby: true")), 2);
+}
+
+TEST_F(StatefulDefault, IsNotGivenUpForAStandbyOfANewRole) {
+  expect_part(refusal(409, with(", standby: true")), "set stateful: false");
+  put(with(", stateful: false, standby: true"));
+  EXPECT_NE(put(with(", standby: true")), "") << "a role that is stateless already is accepted";
 }
 
 TEST_F(StatefulDefault, LeavesAStoredStatelessRoleAloneUntilItGetsVolumes) {
