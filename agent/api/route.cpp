@@ -58,6 +58,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
       if (key == "keep_disks") target.keep_disks = text == "true";
       if (key == "allow_restart") target.allow_restart = text == "true";
       if (key == "defer_restart") target.defer_restart = text == "true";
+      if (key == "confirm") target.confirm = text == "true";
       if (key == "purge") target.purge = text == "true";
       continue;
     }
@@ -156,6 +157,7 @@ std::vector<QueryParameter> query_parameters(Query query) {
               {"undeclared", "boolean", "Also accept the name of VMs that a recovery has kept."}};
     case Query::manifest:
       return {planned,
+              {"confirm", "boolean", "Accept that stateful VMs give up data."},
               {"keep_disks", "boolean", "Refuse to discard a disk of a stateful VM."},
               {"new_disks", "boolean", "Allow a new image to replace the disk of a stateful VM."},
               {"allow_restart", "boolean",

@@ -147,7 +147,7 @@ struct Target {
   std::string subject{};
   std::optional<std::uint64_t> seconds{};
   std::optional<std::string> planned{};  // As in Declarations::planned.
-  bool new_disks = false, keep_disks = false, allow_restart = false, purge = false;
+  bool new_disks = false, keep_disks = false, allow_restart = false, purge = false, confirm = false;
   bool defer_restart = false, undeclared = false;
   // All parameters of the path and the query, decoded, for Route::has_request_in_target().
   std::vector<std::pair<std::string, std::string>> fields{};

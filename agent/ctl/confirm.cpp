@@ -151,8 +151,9 @@ Stored store_planned(Context& context, const ChangeOptions& options, const api::
                      const google::protobuf::Message& request) {
   const bool shown = !options.yes && confirm_changes(context, plan);
   const std::string revision = plan.changes().empty() ? "" : plan.changes(0).before();
+  const char* confirmation = harm_of(plan.changes()) == Harm::data_loss ? "&confirm=true" : "";
   auto accepted = value_or_throw(ask_view<api::ApplyAnswer>(
-      context, method, path + consent_query(options) + "&planned=" + revision,
+      context, method, path + consent_query(options) + confirmation + "&planned=" + revision,
       api::to_request_json(request)));
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes(), {});

@@ -770,7 +770,8 @@ std::string Scenario::agentctl(const test::Command& command) {
     api::SettingsRequest body;
     body.mutable_values()->insert(command.options.begin(), command.options.end());
     const bool defers = command.words.back() == "--defer-restart";
-    const std::string target = name() + "/settings" + (defers ? "?defer_restart=true" : "");
+    const std::string target =
+        name() + "/settings?confirm=true" + (defers ? "&defer_restart=true" : "");
     std::string text =
         await_response(cluster_->request(at, "POST", target, api::to_json(body)), subcommand);
     if (!defers) expect_starts(before);

@@ -107,7 +107,8 @@ std::optional<ApiResponse> refuse_unconfirmed(const std::vector<ChangeRow>& rows
   }
   if (effects.empty()) return std::nullopt;
   return failure(428, "confirmation is required to give up data; nothing was changed",
-                 "to confirm, run it again with --yes", effects);
+                 "to confirm, run it again with --yes, or add confirm=true to the request",
+                 effects);
 }
 
 std::string DataReview::describe_backup(const InstanceName& instance) const {

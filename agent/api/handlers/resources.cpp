@@ -285,7 +285,8 @@ struct Scaling {
     if (request.dry_run()) add_preview(stored, after, cluster, row);
     const BackupRecords backups = read_backup_records(catalog);
     auto refusal = DataReview(cluster, backups, now).review(stored, &after, client, row);
-    if (!refusal && request.unconfirmed()) refusal = refuse_unconfirmed({row});
+    const bool is_confirmed = request.dry_run() || (request.confirm() && !request.unconfirmed());
+    if (!refusal && !is_confirmed) refusal = refuse_unconfirmed({row});
     if (refusal) return *refusal;
     const JobMeeting met = meet_open_jobs(intents_of_change(stored, after, cluster, false), jobs);
     if (!met) return met.error();

@@ -76,6 +76,7 @@ void submit_manifest(Call call, bool dry_run, const std::optional<GeneratedManif
     if (const auto* refusal = std::get_if<ApiResponse>(parsed.get())) return call.answer(*refusal);
     auto& [declarations, source] = std::get<ParsedManifest>(*parsed);
     const Target& target = call.target;
+    declarations.unconfirmed = !dry_run && !target.confirm;
     declarations.new_disks = target.new_disks;
     declarations.allow_restart = target.allow_restart;
     declarations.defer_restart = target.defer_restart;

@@ -39,15 +39,13 @@ int run_scale(Context& context, const ScaleOptions& options) {
     throw Refusal{exit_usage, "nothing was changed", {}, errors};
   }
   const std::string path = resource_path(options.name) + "/scale";
-  if (options.dry_run || (context.interactive && !options.yes)) {
-    request.set_dry_run(true);
-    const auto preview = api_post(context, path, request);
-    if (options.dry_run) return print_dry_run(context, preview, show_changes(preview));
-    confirm_by_harm(context, harm_of(preview.changes()), show_changes(preview), "Scale in?");
-    request.set_dry_run(false);
-  } else if (!options.yes) {
-    request.set_unconfirmed(true);
-  }
+  request.set_dry_run(true);
+  const auto preview = api_post(context, path, request);
+  if (options.dry_run) return print_dry_run(context, preview, show_changes(preview));
+  const Harm harm = harm_of(preview.changes());
+  if (!options.yes) confirm_by_harm(context, harm, show_changes(preview), "Scale in?");
+  request.set_dry_run(false);
+  if (harm == Harm::data_loss) request.set_confirm(true);
   const auto accepted = api_post(context, path, request);
   const bool is_stopped =
       !accepted.changes().empty() && accepted.changes(0).ensure() == api::DesiredState::stopped;

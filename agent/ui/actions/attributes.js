@@ -48,9 +48,10 @@ function change(settings, {
   ...options
 }) {
   const {resource, role, revision} = settings;
-  const send = (target) => ({defer_restart, ...values}) => {
-    const query =
-      new URLSearchParams({planned: revision, allow_restart: true, new_disks, defer_restart});
+  const send = (target) => ({defer_restart, ...values}, plan) => {
+    const confirm = plan?.changes.some((row) => row.removes_disks) ?? false;
+    const query = new URLSearchParams(
+      {planned: revision, allow_restart: true, new_disks, defer_restart, confirm});
     return post(`${target}?${query}`, {role, ...body(values)}).catch((error) => {
       for (const row of error.body.diagnostics ?? []) row.field = field_of(row.field);
       throw error;

@@ -51,7 +51,7 @@ export const resource_actions = {
         Object.fromEntries(scale.filter(({role, desired}) => values["role " + role] !== desired)
                              .map(({role}) => [role, values["role " + role]]));
       const send = (values, dry_run) =>
-        post(path`v1/resources/${name}/scale`, {roles: changed(values), dry_run});
+        post(path`v1/resources/${name}/scale`, {roles: changed(values), dry_run, confirm: true});
       return {
         fields: scale.map(
           ({role, desired, address_count}) =>

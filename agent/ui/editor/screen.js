@@ -135,8 +135,9 @@ function mount_editor(element, name, draft, mount_code) {
     const report = () => [conflict && warnings([conflict]), show_answer(view)];
     const run = async () => {
       apply.disabled = true;
-      const answer = await request(
-        "PUT", path`v1/manifests/${change.name}?planned=${change.before}&` + query, body);
+      const consent = path`planned=${change.before}&confirm=${Boolean(change.removes_disks)}&`;
+      const answer =
+        await request("PUT", path`v1/manifests/${change.name}?` + consent + query, body);
       if (mine !== round) return answer;  // The user has typed on.
       drafts.delete(name);
       expect_resource(change.name);

@@ -534,7 +534,7 @@ TEST_F(Ctl, ScaleSendsCountsAndRejectsInvalidOnes) {
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"scale", "mine", "other=0", "--no-wait"}), exit_done);
-  EXPECT_EQ(last_request().body, R"({"roles":{"other":0},"unconfirmed":true})");
+  EXPECT_EQ(last_request().body, R"({"roles":{"other":0}})");
 }
 
 TEST_F(Ctl, OutputsAreATable) {

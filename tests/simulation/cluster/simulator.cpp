@@ -525,7 +525,9 @@ Simulator::Reply Simulator::scale(HostId at, const std::string& resource,
     if (!declared_[resource].contains(name)) checker_.may_be_replaced(name);
   }
   declare(resource, names);
-  return request(at, "POST", "/v1/resources/" + resource + "/scale", api::to_json(wanted));
+  api::ScaleRequest confirmed = wanted;
+  confirmed.set_confirm(true);
+  return request(at, "POST", "/v1/resources/" + resource + "/scale", api::to_json(confirmed));
 }
 
 Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const std::string& to) {

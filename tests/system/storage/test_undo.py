@@ -215,6 +215,21 @@ def test_a_scale_in_is_undone(db):
     db.apply(ADDRESS)
 
 
+def test_a_program_gives_up_no_data_without_confirming_it(db):
+    db.apply(None, ips=f"{ADDRESS}-10.77.8.2")
+    process, fewer = db.pid(), db.manifest("vm.ips=10.77.8.2")
+    for method, path, body in (("PUT", "/manifests/db", f"@{fewer}"),
+                               ("POST", "/resources/db/settings", '{"values": {"vm.ips": "10.77.8.2"}}'),
+                               ("POST", "/resources/db/scale", '{"roles": {"vm": 0}}')):
+        refusal = db.curl(method, path, "--data-binary", body)
+        assert refusal["code"] == "not_confirmed" and "confirm=true" in refusal["hint"]
+    assert db.pid() == process
+    answer = db.curl("PUT", "/manifests/db?confirm=true", "--data-binary", f"@{fewer}")
+    db.cluster.wait_until(lambda: not db.hosts(), 60, "the VM has ended")
+    db.undo(answer["changes"][0]["undo"])
+    db.apply(ADDRESS)
+
+
 @covers("set, edit, rollback, catalog import, POST /resources/*/settings, PUT /manifests/*")
 def test_the_other_ways_to_change_a_manifest_have_the_same_checks(db, monkeypatch):
     db.run("catalog", "export", export := db.cluster.directory / "catalog.json")

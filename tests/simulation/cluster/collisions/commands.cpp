@@ -209,7 +209,7 @@ Requests put_manifest(const Scene& scene) {
   api::ManifestRequest request;
   request.set_manifest(manifest.text());
   return {{.method = "PUT",
-           .target = "/v1/manifests/" + scene.resource + "?allow_restart=true",
+           .target = "/v1/manifests/" + scene.resource + "?allow_restart=true&confirm=true",
            .body = api::to_json(request)}};
 }
 
@@ -340,7 +340,7 @@ Requests start_resource(const Scene& scene) { return {post_to(scene, "start")}; 
 
 Requests scale(const Scene& scene) {
   return {post_to(scene, "scale",
-                  fmt::format(R"({{"roles":{{"{}":{}}}}})", manifest_of(scene).role,
+                  fmt::format(R"({{"roles":{{"{}":{}}},"confirm":true}})", manifest_of(scene).role,
                               chance(scene, 0.5) ? 1 : 2))};
 }
 
