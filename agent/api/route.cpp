@@ -153,7 +153,7 @@ std::vector<QueryParameter> query_parameters(Query query) {
               {"subject", "string", "The name of a resource, an instance or a host."}};
     case Query::deletion:
       return {planned,
-              {"purge", "boolean", "Erase the stateful disks instead of retaining them."},
+              {"purge", "boolean", "Erase the disks instead of retaining them."},
               {"undeclared", "boolean", "Also accept the name of VMs that a recovery has kept."}};
     case Query::manifest:
       return {planned,

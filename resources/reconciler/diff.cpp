@@ -443,9 +443,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after,
   if (after.resource->ensure == Ensure::absent) {
     const std::string all = counted(before.instances.size(), "VM");
     to.effects.push_back(shared ? all + " will be stopped; shared disks are not deleted"
-                         : can_undo_deletion(after)
-                             ? all + " will be stopped and deleted; stateful disks are retained"
-                             : all + " will be stopped and permanently deleted, including disks");
+                         : after.resource->purge || after.resource->temporary
+                             ? all + " will be stopped and permanently deleted, including disks"
+                             : all + " will be stopped and deleted; disks are retained");
     return;
   }
   std::vector<std::string> gone, restarted, on_new_disk, on_new_root, volumes_gone, without_keys,

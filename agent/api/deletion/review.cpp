@@ -147,7 +147,7 @@ std::optional<ApiResponse> DataReview::check_token_quota(const DesiredResource& 
   if (client.resources.empty()) return std::nullopt;
   const auto stateful =
       static_cast<std::size_t>(std::ranges::count(desired.instances, true, &Instance::stateful));
-  if (stateful == 0 && !can_undo_deletion(desired)) return std::nullopt;
+  if (stateful == 0 && !has_data_to_undelete(desired)) return std::nullopt;
   if (find_deletions(cluster_, desired.resource->name).size() < deletions_by_token_max &&
       count_retained_disks(cluster_, desired) <
           retained_by_token_max * std::max<std::size_t>(stateful, 1))
@@ -184,7 +184,7 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
         describe(*loss.instance, loss.disks));
   }
   if (auto refusal = refuse_if_protected(stored, effects)) return refusal;
-  // A deletion would then erase the disks, like a purge.
+  // Their disks could then be evicted, like after a purge.
   const auto becomes_stateless = [&](const DataLoss& loss) {
     const Instance* now = find_by(after->instances, &Instance::name, loss.instance->name);
     return now && !now->stateful && survives_deletion(stored, *loss.instance);
@@ -195,7 +195,7 @@ std::optional<ApiResponse> DataReview::review(const DesiredResource& before,
                        " stateless; nothing was changed",
                    "ask an operator to apply it");
   }
-  if (after || can_undo_deletion(before)) {
+  if (after || has_data_to_undelete(before)) {
     if (auto refusal = check_token_quota(before, client)) return refusal;
   }
   row.set_removes_disks(true);

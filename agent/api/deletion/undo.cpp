@@ -108,8 +108,8 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
   }
   if (exists) {
     return refused("another resource has the name " + name.value + " now; nothing was changed", {},
-                   "delete it, which retains its stateful disks too: agentctl delete " +
-                       name.value + " && " + undelete_command(deletion));
+                   "delete it, which retains its disks too: agentctl delete " + name.value +
+                       " && " + undelete_command(deletion));
   }
 
   Resource returning = deletion.resource;
@@ -153,7 +153,13 @@ std::optional<election::CatalogChange> record_deletion(const DesiredResource& st
                                                        const election::Catalog& catalog,
                                                        ChangeRow& row) {
   const Resource& resource = *stored.resource;
-  if (resource.ensure == Ensure::absent || !can_undo_deletion(stored)) return std::nullopt;
+  if (resource.ensure == Ensure::absent || resource.purge || resource.temporary)
+    return std::nullopt;
+  // A pipeline that declares and deletes stateless VMs all day must not fill the catalog.
+  constexpr std::size_t stateless_deletions_max = 3;
+  if (!has_data_to_undelete(stored) &&
+      find_deletions(cluster, resource.name).size() >= stateless_deletions_max)
+    return std::nullopt;
   // The revisions of a name go on across its deletions, so an old command finds no later deletion.
   Deletion deletion{resource, resource.revision + 1, order.user, order.now, order.upcoming};
   for (const Deletion* earlier : find_deletions(cluster, resource.name))

@@ -384,7 +384,7 @@ struct Admission {
     const ResourceName& name = after.resource->name;
     std::ranges::move(adopt_recovered_snapshots(after, cluster, now),
                       std::back_inserter(undo_changes));
-    if (!cluster.may_be_newer_than_catalog(name) || !can_undo_deletion(after)) return;
+    if (!cluster.may_be_newer_than_catalog(name) || !has_data_to_undelete(after)) return;
     for (const HostView& host : cluster.hosts) {
       if (host.inventory_known && !host.may_have_unlisted_disks()) continue;
       made.warnings.push_back(host.name + " has not reported all of its disks, so " + name.value +
@@ -403,7 +403,8 @@ struct Admission {
       return row.add_effects("Any VMs and disks that the hosts have of it will be removed");
     }
     const auto deletions = find_deletions(cluster, resource.name);
-    if (deletions.empty() || requested.undeletes || !may_have_remains(cluster, *deletions.back()))
+    if (deletions.empty() || requested.undeletes || deletions.back()->disk_records.empty() ||
+        !may_have_remains(cluster, *deletions.back()))
       return;
     const std::string text =
         resource.name.value +

@@ -99,9 +99,8 @@ std::vector<Option> declare_delete(DeleteOptions& options) {
 const Registration delete_subcommand({.name = "delete",
                                       .summary = "Delete a resource",
                                       .description = R"(
-Shuts the VMs down and removes them. Stateful disks are retained, and `agentctl
-undelete` brings the resource back until they expire. The disks of stateless VMs
-and of labs are erased. Needs confirmation.
+Shuts the VMs down and removes them. Their disks are retained, and `agentctl
+undelete` brings the resource back until they expire. Needs confirmation.
 
 With --purge, the space is freed at once. That also works for a resource that is
 already deleted; `agentctl disk list` shows those with their IDs.

@@ -98,7 +98,7 @@ export const resource_actions = {
     label: "Delete",
     danger: true,
     dialog: (name) => ({
-      fields: checkbox("purge", "Erase the stateful disks now, instead of retaining them"),
+      fields: checkbox("purge", "Erase the disks now, instead of retaining them"),
       preview: ({purge}) => get(path`v1/plan/deletion/${name}?purge=${purge}`),
       name: () => name,
       run: ({purge}, {changes}) =>

@@ -5,7 +5,6 @@
 #include <tuple>
 
 #include "resources/desired/expand.hpp"
-#include "resources/lab/seats.hpp"
 #include "resources/storage/pool_admission.hpp"
 #include "resources/storage/records.hpp"
 
@@ -118,20 +117,43 @@ const HostView* find_silent_holder(const StateIndex& index, const DiskRecord& re
   return nullptr;
 }
 
+// A stateless VM gets its last disk back if a host has it, and otherwise starts on a new one.
+void restore_stateless_disk(const std::vector<HostedDisk>& disks, const Instance& instance,
+                            UndeletePlan& plan) {
+  const HostedDisk* newest = nullptr;
+  for (const HostedDisk& candidate : disks) {
+    const RetainedDisk& disk = *candidate.disk;
+    if (disk.instance == instance.name && (!newest || disk.last > newest->disk->last))
+      newest = &candidate;
+  }
+  if (!newest || newest->disk->partial || newest->disk->outdated_replica ||
+      newest->disk->image != instance.image || !StateIndex::answers(*newest->host) ||
+      newest->host->is_drained_for(instance))
+    return;
+  DiskRecord& record = plan.records.emplace_back();
+  record.instance = instance.name;
+  record.resource = instance.resource;
+  record.restore = newest->disk->id;
+  record.restore_host = newest->host->id;
+  plan.effects.push_back(instance.name.value + " gets its disk " + record.restore + " back " +
+                         (newest->disk->pooled ? "in Ceph" : "on " + newest->host->name));
+}
+
 }  // namespace
 
 bool survives_deletion(const Resource& resource, const Instance& instance) {
-  return instance.stateful && !resource.purge && !resource.temporary && !is_lab(resource);
+  return instance.stateful && !resource.purge && !resource.temporary;
 }
 
-bool can_undo_deletion(const DesiredResource& desired) {
+bool has_data_to_undelete(const DesiredResource& desired) {
   return std::ranges::any_of(desired.instances_and_surplus(), [&](const Instance* instance) {
     return survives_deletion(*desired.resource, *instance);
   });
 }
 
 Disposal disposal_at_deletion(const Resource& resource, const Instance& instance) {
-  return survives_deletion(resource, instance) ? Disposal::retain_stateful : Disposal::erase;
+  if (resource.purge || resource.temporary) return Disposal::erase;
+  return instance.stateful ? Disposal::retain_stateful : Disposal::retain;
 }
 
 std::map<InstanceName, Incarnation> list_all_vms(const Resource& resource) {
@@ -211,10 +233,14 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
   const auto deleted_vms = list_all_vms(deletion.resource);
   UndeletePlan plan;
   for (const Instance* instance : declared.instances_and_surplus()) {
-    if (!instance->stateful) continue;
     const std::string& name = instance->name.value;
     if (is_still_in_place(cluster, index, instance->name))
       return {.wait_reason = name + " is still being shut down and removed"};
+    if (!instance->stateful) {
+      if (!declared.surplus.contains(instance->name))
+        restore_stateless_disk(disks, *instance, plan);
+      continue;
+    }
     const DiskRecord* stored =
         find_by(deletion.disk_records, &DiskRecord::instance, instance->name);
     DiskRecord former = stored ? *stored : DiskRecord{};

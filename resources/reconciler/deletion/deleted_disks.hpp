@@ -9,10 +9,10 @@
 
 namespace cierzo {
 
-// True when the deletion of the resource retains the disks of this instance.
+// True when the instance is stateful, and the deletion of the resource retains its disks.
 [[nodiscard]] bool survives_deletion(const Resource& resource, const Instance& instance);
-// True when the deletion of the resource retains the disks of any instance.
-[[nodiscard]] bool can_undo_deletion(const DesiredResource& desired);
+// True when that is so for any instance.
+[[nodiscard]] bool has_data_to_undelete(const DesiredResource& desired);
 // Returns whether the deletion of the resource retains or erases the instance's disks.
 [[nodiscard]] Disposal disposal_at_deletion(const Resource& resource, const Instance& instance);
 

@@ -154,8 +154,8 @@ Decision Shutdown::stop(const Subject& s, const std::string& why) {
   const StorageTraits storage = storage_traits(vm.disk);
   action.remove_disk = absent && storage.managed && !has_replica_left && !storage.replicated;
   action.disposal = disposal;
-  // Nothing that the guest could still save outlives the deletion.
-  if (absent && disposal == Disposal::erase && storage.managed && !vm.external_disks &&
+  // No later VM depends on what the guest could still save.
+  if (absent && disposal != Disposal::retain_stateful && storage.managed && !vm.external_disks &&
       s.instance.external_disks.empty())
     action.grace = std::min(action.grace, short_stop_grace);
   return ctx_.emit(s.name, vm.host, action, why);
