@@ -481,6 +481,7 @@ void Leader::fill_cluster_state(ClusterState& cluster) const {
                     .starts_max = policy_.starts_max,
                     .host_starts_max = config_.has_guests ? policy_.host_starts_max : 0,
                     .failover_hosts = policy_.failover_hosts};
+  cluster.format_level = catalog_ ? election::format_level(*catalog_) : 0;
   cluster.mutations = config_.mutations;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);

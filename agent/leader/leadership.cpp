@@ -56,6 +56,8 @@ void Leadership::begin_term(Term term, const std::string& crashed, std::function
   leader_->add_optional("frozen guests", make_frozen_guests_controller(context_, *leader_));
   leader_->add_optional("recent history", make_recent_history_controller(context_, *leader_));
   leader_->add_optional("lab expiry", make_lab_expiry_controller(context_, *leader_));
+  leader_->add_optional("default replication",
+                        make_default_replication_controller(context_, *leader_));
   leader_->add_optional("deletions", make_deletions_controller(context_, *leader_));
   leader_->add_optional("quarantine retries", make_quarantine_retry_controller(context_, *leader_));
   leader_->suspend_crashed_reader(crashed);

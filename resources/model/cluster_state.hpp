@@ -231,6 +231,7 @@ struct ClusterState {
   std::map<InstanceName, std::string> stopped{};
   std::optional<Recovered> recovered;  // None if the cluster was never recovered.
   PlanningPolicy policy{};
+  std::uint32_t format_level = UINT32_MAX;  // (rule 38: format levels)
 
   // ---- The Leader knows these from the hosts and from itself.
 

@@ -248,10 +248,11 @@ struct Resource : VmSettings {
   // The type's attributes as text, including defaults. Those of a role are named ROLE.ATTRIBUTE.
   std::map<std::string, std::string> attributes;
   Secrets secrets;  // The same for the attributes that the type declares as secret.
-  // The manifest has no resource-wide `disk_mode`. The leader chooses the kinds and clears this
-  // before it stores the resource (disk_defaults.hpp).
+  // The manifest has no resource-wide `disk_mode`. The leader chooses the kinds
+  // (disk_defaults.hpp), and stores it as false unless a stateful role is local only for lack of a
+  // second host.
   bool default_disk = false;
-  bool default_scsi = false;  // The same for `scsi_disks`.
+  bool default_scsi = false;  // The same for `scsi_disks`. It is always stored as false.
   // The instances in use that autoscaling has sent to the cloud, because the hosts' remaining
   // capacity is reserved for failover.
   std::set<InstanceName> in_cloud{};

@@ -163,6 +163,24 @@ std::optional<Disk> find_declared_kind(const Resource& resource, const RoleVms& 
   return std::nullopt;
 }
 
+// Returns the stateful roles that have local disks without having asked for them.
+std::vector<std::pair<RoleName, RoleVms>> find_roles_local_by_default(
+    const Resource& resource, const Type& type, const std::vector<Instance>& all) {
+  auto roles = find_stateful_roles(resource, type, all);
+  std::erase_if(roles, [&](const auto& role) {
+    return role.second.empty() || find_declared_kind(resource, role.second) ||
+           role.second.front()->disk != Disk::local;
+  });
+  return roles;
+}
+
+// Sets Resource::default_disk only if a role still has its kind of disk to be chosen.
+void settle_default_disk(Resource& resource, const Type& type) {
+  resource.default_disk =
+      resource.default_disk && !resource.temporary &&
+      !find_roles_local_by_default(resource, type, expand(with_all_slots(resource), type)).empty();
+}
+
 // Takes the space for the instance's replica from `free`, and for its disk if that is new. Returns
 // what is lacking. A lack of space for the disk itself is reported elsewhere.
 std::string take_replica_space(const Instance& instance, const ReplicationPool& pool,
@@ -312,7 +330,7 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     if (chosen.disk != usual) {
       chosen.reason = "kept from its existing disks";
       if (pool.shortage.empty() && chosen.disk == Disk::local)
-        chosen.reason += "; to replicate them, set disk_mode: replicated";
+        chosen.reason += "; to replicate them at once, set disk_mode: replicated";
     } else if (pool.shortage.empty()) {
       chosen.reason = "the default for a stateful role with two or more hosts";
     } else {
@@ -324,11 +342,40 @@ std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
     const VmSettings own{.disk = chosen.disk};
     set_override(resource.roles.at(chosen.role).overrides, *find_built_in("disk_mode"), &own);
   }
-  resource.default_disk = false;
+  constexpr std::uint32_t default_disk_level = 2;
+  if (cluster.format_level < default_disk_level) resource.default_disk = false;
+  settle_default_disk(resource, type);
   if (std::exchange(resource.default_scsi, false) && !disks.empty())
     choose_buses(resource, type, before, cluster);
   std::ranges::sort(disks, {}, &RoleDisk::role);
   return disks;
+}
+
+std::vector<UnreplicatedRole> find_unreplicated_roles(const DesiredResource& desired,
+                                                      const ClusterState& cluster) {
+  const Resource& resource = *desired.resource;
+  std::vector<UnreplicatedRole> found;
+  if (!resource.default_disk || resource.ensure == Ensure::absent || cluster.hosts.size() < 2)
+    return found;
+  for (const auto& [role, vms] :
+       find_roles_local_by_default(resource, *desired.type, desired.instances)) {
+    const auto able = std::ranges::count_if(
+        find_replication_pool(*vms.front(), cluster).hosts,
+        [](const HostView* host) { return host->supports(Capability::replication); });
+    // The further disks of a template would be missing after a failover.
+    if (able < 2 || !vms.front()->external_disks.empty()) continue;
+    found.push_back({role, {}});
+    for (const Instance* vm : vms) found.back().instances.push_back(vm->name);
+  }
+  return found;
+}
+
+Resource with_replicated_role(const DesiredResource& desired, const RoleName& role) {
+  Resource resource = *desired.resource;
+  const VmSettings own{.disk = Disk::replicated};
+  set_override(resource.roles.at(role).overrides, *find_built_in("disk_mode"), &own);
+  settle_default_disk(resource, *desired.type);
+  return resource;
 }
 
 std::vector<ReplicationProblem> find_replication_problems(const std::vector<RoleDisk>& disks,

@@ -1,8 +1,8 @@
 // Chooses the kind of disk for the roles whose manifest names none, and checks that the cluster can
 // replicate the disks that are to be replicated. Pure.
 //
-// The choice is made once, when a manifest is applied, and is stored as the role's override. Later
-// changes of the hosts therefore never change the kind of an existing disk.
+// The choice is made once, when a manifest is applied, and is stored as the role's override. The
+// loss of a host therefore never changes the kind of an existing disk.
 #pragma once
 #include <string>
 #include <vector>
@@ -28,6 +28,16 @@ struct RoleDisk {
 [[nodiscard]] std::vector<RoleDisk> choose_disks(Resource& resource, const Type& type,
                                                  const DesiredResource* before,
                                                  const ClusterState& cluster);
+
+// A stateful role that is local only by default, although its disks could now be replicated.
+struct UnreplicatedRole {
+  RoleName role;
+  std::vector<InstanceName> instances;  // Never empty.
+};
+[[nodiscard]] std::vector<UnreplicatedRole> find_unreplicated_roles(const DesiredResource& desired,
+                                                                    const ClusterState& cluster);
+// Returns the resource as choose_disks() would have left it with a second host for that role.
+[[nodiscard]] Resource with_replicated_role(const DesiredResource& desired, const RoleName& role);
 
 struct ReplicationProblem {
   std::string text;  // The text begins with "type.resource.role" and ends with advice.

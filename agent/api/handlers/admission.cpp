@@ -449,6 +449,8 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   }
   const Difference changed = difference(before, after, cluster);
   api::append(*row.mutable_details(), changed.details);
+  if (before && !before->resource->default_disk && after.resource->default_disk)
+    row.add_details("disk_mode: local -> replicated at a restart with two or more hosts");
   api::append(*row.mutable_diff(), changed.diff);
   api::append(*row.mutable_effects(), changed.effects);
   api::append(*row.mutable_restarts(), changed.restarts);

@@ -152,6 +152,9 @@ struct ControllerContext {
 // Stops the labs whose `expires` has passed by the cluster's time.
 [[nodiscard]] std::unique_ptr<Controller> make_lab_expiry_controller(
     const ControllerContext& context, const Leader& leader);
+// Replicates the roles that were declared with a single host, at their next restart.
+[[nodiscard]] std::unique_ptr<Controller> make_default_replication_controller(
+    const ControllerContext& context, const Leader& leader);
 // Ends each quarantine after a growing delay, and once after the loss of a host.
 // (rule 31: quarantine)
 [[nodiscard]] std::unique_ptr<Controller> make_quarantine_retry_controller(

@@ -116,8 +116,10 @@ void put_built_in(Hash& to, std::string_view name, const std::string& text, cons
 void put_common_attributes(Hash& to, const Resource& resource, const Type& type) {
   const std::vector<Instance> vms = expand(resource, type);
   // Without `disk_mode`, another cluster would replicate the local disks of stateful VMs.
-  const bool names_disk = std::ranges::any_of(
-      vms, [](const Instance& vm) { return vm.stateful && vm.disk == Disk::local; });
+  const bool names_disk =
+      !resource.default_disk && std::ranges::any_of(vms, [](const Instance& vm) {
+        return vm.stateful && vm.disk == Disk::local;
+      });
   // Without `scsi_disks`, it would put volumes on a bus for which the guest may lack the driver.
   const bool names_bus = std::ranges::any_of(vms, [](const Instance& vm) {
     return vm.disk == Disk::replicated && vm.scsi_disks == ScsiDisks::none &&

@@ -27,7 +27,8 @@ class Automation : public Ctl {
   }
 
   const std::string two_stores_ =
-      "generic: {db: {ensure: running, store: {ips: 10.0.0.10-11, image: a, stateful: true}}}";
+      "generic: {db: {ensure: running, disk_mode: local, "
+      "store: {ips: 10.0.0.10-11, image: a, stateful: true}}}";
 };
 
 TEST_F(Automation, GetPrintsEachSyntaxAndSkipsDeletedResources) {

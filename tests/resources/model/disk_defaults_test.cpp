@@ -132,7 +132,7 @@ TEST_F(DiskDefaults, AddedHostsChangeNothing) {
   apply();
   EXPECT_TRUE(is_unchanged());
   EXPECT_EQ(disks_.at(0).reason,
-            "kept from its existing disks; to replicate them, set disk_mode: replicated");
+            "kept from its existing disks; to replicate them at once, set disk_mode: replicated");
 }
 
 TEST_F(DiskDefaults, RemovedHostsChangeNothingAndOnlyWarn) {
@@ -148,9 +148,9 @@ TEST_F(DiskDefaults, RemovedHostsChangeNothingAndOnlyWarn) {
   }
 }
 
-TEST_F(DiskDefaults, AStoredResourceIsNotResolvedAgain) {
+TEST_F(DiskDefaults, AStoredChoiceIsNotResolvedAgain) {
   set_hosts(1);
-  apply();
+  apply("disk_mode: local");
   const Resource exported = *stored_->resource;
   stored_.reset();
   set_hosts(3);
