@@ -298,7 +298,7 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     if (node_.leader_term() && node_.leader_term()->owner == from) {
       take_shared_state(request->shared);
-      worker_.storage().confirm_period();
+      worker_.storage().confirm_period(request->expendable);
     }
     worker_.set_imported_originals(request->originals);
     worker_.storage().set_questions(*request);

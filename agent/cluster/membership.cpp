@@ -120,6 +120,11 @@ void check_no_vms(const election::Member& member, const HostUsage& usage, bool f
   result.leaving = member.id;
   if (member.witness) return;
   warn_of_retained_disks(member, usage, result);
+  for (const std::string& disk : usage.kept) {
+    (usage.lost ? result.warnings : result.errors).push_back("on " + member.name + ", " + disk);
+    if (!usage.lost)
+      result.next = "restore, clone or purge these disks first; see: agentctl disk list";
+  }
   check_replicas(member, usage, usage.lost && force, result);
   if (!usage.reporting && !usage.lost) {
     result.errors.push_back(member.name + " is unreachable and may still run VMs");

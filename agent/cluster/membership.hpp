@@ -34,7 +34,8 @@ struct HostUsage {
   bool known = false;  // The host has also reported its VMs, though its hypervisor may be down now.
   // For a lost host, the stateful instances that wait for it because it may have their disks.
   std::vector<std::string> disks{};
-  std::size_t retained = 0;  // The number of disks in its retention area.
+  std::size_t retained = 0;         // The number of disks in its retention area.
+  std::vector<std::string> kept{};  // Describes those of them that do not expire.
   // The instances whose in-sync replica it has, while their own disk is available or is not.
   std::vector<std::string> replicas{}, only_copies{};
   // The host's VMs whose disks depend on the network: replicated, RBD, shared and external disks.

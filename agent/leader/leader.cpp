@@ -18,6 +18,7 @@
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
+#include "resources/reconciler/deletion/kept_disks.hpp"
 
 namespace cierzo {
 namespace {
@@ -357,6 +358,10 @@ void Leader::request_report(HostId host) {
   request.images = images_wanted_;
   request.originals = originals_wanted_;
   request.shared = shared_text_;
+  // A host with an expired disk reports its shared state as unconfirmed.
+  const Report* report = inventory_.report_of(host);
+  if (report != nullptr && !report->retained.empty() && !has_shared_state(host) && is_active())
+    request.expendable = list_expendable_disks(cluster(), host);
   deps_.peers.send(host, std::move(request));
 }
 

@@ -92,6 +92,7 @@ void describe(Table<ReportRequest>& table) {
   table.add("requirements", &ReportRequest::requirements, long_list);
   table.add("originals", &ReportRequest::originals, long_list);
   table.add("shared", &ReportRequest::shared, long_text);
+  table.add("expendable", &ReportRequest::expendable, long_list);
 }
 
 void describe(Table<Forward>& table) {

@@ -141,6 +141,11 @@ void describe(Table<ReplicationRecord>& table) {
   table.add("slow", &ReplicationRecord::slow);
 }
 
+void describe(Table<LeftBehind>& table) {
+  table.add("from", &LeftBehind::from);
+  table.add("until", &LeftBehind::until);
+}
+
 void describe(Table<DiskRecord>& table) {
   table.add("instance", &DiskRecord::instance, required);
   table.add("incarnation", &DiskRecord::incarnation, required);
@@ -160,6 +165,7 @@ void describe(Table<DiskRecord>& table) {
   table.add("undeleted", &DiskRecord::undeleted);
   table.add("undeleted_from", &DiskRecord::undeleted_from);
   table.add("undeleted_until", &DiskRecord::undeleted_until);
+  table.add("left_behind", &DiskRecord::left_behind, long_list);
 }
 
 void describe(Table<Deletion>& table) {

@@ -96,6 +96,9 @@ struct ReportRequest {
   std::vector<std::string> originals{};
   std::string shared{};                     // See agent/cluster/shared_state.hpp.
   std::vector<Requirement> requirements{};  // To check, sorted.
+  // The IDs of the host's retained disks that may expire, sorted. The leader lists them only while
+  // one is due. (kept_disks.hpp)
+  std::vector<std::string> expendable{};
   bool operator==(const ReportRequest&) const = default;
 };
 

@@ -152,9 +152,12 @@ void StorageMonitor::set_retention_period(Duration period) {
   timers_.set_period(period);
 }
 
-void StorageMonitor::confirm_period() {
+void StorageMonitor::confirm_period(std::vector<std::string> expendable) {
+  if (!awaits_period_) return;  // The leader lists the disks only when it is asked.
+  expendable_ = std::move(expendable);
   period_trusted_until_ = executor_.now() + period_trusted_for;
-  if (std::exchange(awaits_period_, false)) trigger_.poll_soon();
+  awaits_period_ = false;
+  trigger_.poll_soon();
 }
 
 void StorageMonitor::update(const DiskInventory& disks) {
@@ -198,9 +201,11 @@ void StorageMonitor::evict(const DiskInventory& disks, const std::string& storag
                 [&](const RetainedDisk& disk) { return disk.storage_class != storage_class; });
   const bool has_own = std::ranges::count(candidates, false, &RetainedDisk::pooled) > 0;
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
-  constexpr std::int64_t before_any_expiry = std::numeric_limits<std::int64_t>::min();
-  const auto next =
-      next_eviction(candidates, policy_, space, may_expire ? disks.wall_time : before_any_expiry);
+  for (RetainedDisk& disk : candidates) {
+    if (!may_expire || !std::ranges::binary_search(expendable_, disk.id))
+      disk.expires_at = std::numeric_limits<std::int64_t>::max();
+  }
+  const auto next = next_eviction(candidates, policy_, space, disks.wall_time);
   const std::string free =
       "only " + format_bytes(space.free) + " are free" + storage_class_suffix(storage_class);
   if (!next) {

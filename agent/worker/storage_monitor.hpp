@@ -33,8 +33,8 @@ class StorageMonitor {
   void restart_retention() { timers_.discard_stored_ages(); }
   // Records that the leader has just sent the retention period. Expired disks are deleted only
   // shortly after such a confirmation, because the administrator may have raised the period while
-  // this host was off or cut off.
-  void confirm_period();
+  // this host was off or cut off. Only the disks with the sorted IDs in `expendable` expire.
+  void confirm_period(std::vector<std::string> expendable);
   // True while an expired disk waits for confirm_period().
   [[nodiscard]] bool awaits_period() const { return awaits_period_; }
   // Processes the disks that a poll has listed: updates retained(), starts to delete a retained
@@ -90,6 +90,7 @@ class StorageMonitor {
   RetentionPolicy policy_;
   RetentionTimers timers_{policy_.period};
   std::optional<Time> period_trusted_until_;
+  std::vector<std::string> expendable_;
   bool awaits_period_ = false;
   ReportTrigger& trigger_;
   EventSink& events_;

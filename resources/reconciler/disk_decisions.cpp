@@ -213,6 +213,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   const bool has_data = has_local_data(instance) && record.local && !record.abandoned;
   if (!awaited && !has_data) return {Verdict::unchanged, name.value + " is not waiting for a disk"};
   const HostId host = awaited ? awaited->host : record.host;
+  note_lost_writes(cluster, record);
   // Only the newest disk is given up. An older one may still hold most of the data.
   if (host != record.next_host || record.host == HostId{}) record.abandoned = true;
   record.next_host = {};
@@ -262,6 +263,7 @@ DiskDecision request_promotion(const ClusterState& cluster, const InstanceName& 
                                  : "; its disk on " + index.host_name(record.host) + " is retained";
   record.instance = name;
   record.resource = found.instance->resource;
+  if (!in_sync) note_lost_writes(cluster, record);
   begin_promotion(cluster, index, record, *replica);
   if (!in_sync) {
     begin_timeline(record.replication);
@@ -353,6 +355,10 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   if (!record.restore.empty() && record.restore != id) return refuse_during_restore(name, record);
   record.instance = name;
   record.resource = instance.resource;
+  // A user who can see the present disk chooses against it. One whose host is down has no choice.
+  const HostView* disk_host = index.host(record.host);
+  if (has_local_data(instance) && disk_host && !StateIndex::answers(*disk_host))
+    note_lost_writes(cluster, record);
   record.reset = false;
   record.restore = id;
   record.restore_host = host->id;

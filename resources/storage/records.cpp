@@ -83,6 +83,15 @@ void update_volumes(const Instance& instance, const Observed* newest, DiskRecord
   for (const auto& [name, volume] : instance.volumes) record.volumes.insert(name);
 }
 
+// Makes the record name a newer VM, which has run on the disk that counts from now on.
+void advance_to(DiskRecord& record, const Observed& vm) {
+  record.host = vm.host;
+  record.incarnation = vm.incarnation;
+  record.next_host = no_host;
+  if (!record.left_behind.empty() && record.left_behind.back().until == Incarnation{})
+    record.left_behind.back().until = vm.incarnation;
+}
+
 std::string describe_host(const HostView* host) {
   if (host == nullptr) return "a host that was removed from the cluster";
   return host->name + ", which is " +
@@ -99,6 +108,14 @@ bool is_blank(const DiskRecord& record) {
 
 void note_data_rollback(DiskRecord& record, const Instance& instance, const std::string& event) {
   if (instance.os == GuestOs::windows && instance.stateful) record.last_rewind = event;
+}
+
+void note_lost_writes(const ClusterState& cluster, DiskRecord& record) {
+  constexpr std::uint32_t left_behind_level = 2;
+  const bool is_noted =
+      !record.left_behind.empty() && record.left_behind.back().until == Incarnation{};
+  if (cluster.format_level >= left_behind_level && !is_noted)
+    record.left_behind.push_back({record.incarnation});
 }
 
 bool has_local_data(const Instance& instance) {
@@ -186,10 +203,8 @@ void DiskRecords::apply_promotion_result(DiskRecord& record) const {
   for (const Observed* seen : index_.observed(record.instance)) {
     if (seen->host != to || !has_run(*seen) || seen->incarnation <= record.incarnation) continue;
     degrade_for_start(cluster_, index_, record, seen->incarnation);
-    record.host = to;
-    record.incarnation = seen->incarnation;
+    advance_to(record, *seen);
     record.local = true;
-    record.next_host = no_host;
     // The start that follows then needs no further write to the catalog.
     record.replication.before_start = record.replication.generation;
   }
@@ -230,10 +245,8 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
                                 record.incarnation == instance.since;
   if (newest && (record.host == no_host || newest->incarnation > record.incarnation ||
                  (is_first_restore && newest->incarnation == record.incarnation))) {
-    record.host = newest->host;
-    record.incarnation = newest->incarnation;
+    advance_to(record, *newest);
     record.local = !storage_traits(newest->disk).survives_host_loss;
-    record.next_host = no_host;
     record.abandoned = false;
     record.undeleted.clear();
     record.replication.promoted = 0;

@@ -61,6 +61,10 @@ class DiskRecords {
 // must differ from all earlier ones, and be the same in each plan that repeats the step.
 void note_data_rollback(DiskRecord& record, const Instance& instance, const std::string& event);
 
+// Notes that the instance is about to continue without the latest writes of its local disk, so that
+// the disk does not expire once it is retained. (kept_disks.hpp)
+void note_lost_writes(const ClusterState& cluster, DiskRecord& record);
+
 // True when the VM's guest has filled and mounted all volumes that the instance declares.
 [[nodiscard]] bool has_mounted_volumes(const Observed& vm, const Instance& instance);
 

@@ -13,6 +13,7 @@
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
+#include "resources/reconciler/deletion/kept_disks.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/storage/records.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -156,6 +157,7 @@ DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& 
     }
   }
   order_newest_first(listed);
+  const auto kept = find_kept_disks(cluster);
   for (const auto& [host, disk] : listed) {
     DiskRow& row = *view.add_disks();
     row.set_id(disk->id);
@@ -166,7 +168,11 @@ DisksView disks_view(const ClusterState& cluster, const std::vector<HostFacts>& 
     if (!disk->storage_class.empty()) row.set_storage_class(disk->storage_class);
     row.set_size_bytes(to_number(disk->bytes));
     row.set_retained_at(format_wall_time(disk->retained_at));
-    row.set_expires_at(format_wall_time(disk->expires_at));
+    if (const KeptDisk* last_copy = find_value(kept, disk->id)) {
+      row.set_kept_for(describe_kept_disk(*last_copy));
+    } else {
+      row.set_expires_at(format_wall_time(disk->expires_at));
+    }
     row.set_reason(disk->reason);
     if (disk->switched) row.set_reason_code(DiskReason::switched);
     if (disk->outdated_replica) row.set_reason_code(DiskReason::outdated_replica);

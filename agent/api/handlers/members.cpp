@@ -10,6 +10,7 @@
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/cluster/membership.hpp"
 #include "resources/model/state_index.hpp"
+#include "resources/reconciler/deletion/kept_disks.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 
 namespace cierzo::api {
@@ -58,6 +59,11 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
   ties.reachable = facts && facts->state == cierzo::HostState::online;
   ties.reporting =
       ties.reachable && report != nullptr && report->polled && report->hypervisor_answers;
+  for (const auto& [id, kept] : find_kept_disks(cluster)) {
+    if (kept.host->id != host || kept.disk->pooled) continue;
+    ties.kept.push_back("disk " + id + " of " + kept.instance->name.value + " has " +
+                        describe_kept_disk(kept));
+  }
   std::set<std::string> names;
   for (const HostView& view : cluster.hosts) {
     if (view.id != host) continue;

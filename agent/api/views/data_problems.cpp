@@ -6,8 +6,10 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/join.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/reconciler/deletion/kept_disks.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/reconciler/steps/storage/lost_disk.hpp"
+#include "resources/scheduler/disk_defaults.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/image_users.hpp"
 #include "resources/storage/promotion.hpp"
@@ -15,7 +17,7 @@
 namespace cierzo::api {
 namespace {
 
-constexpr std::int64_t snapshot_expiry_notice = 3 * 24 * 60 * 60;  // Seconds. It spans a weekend.
+constexpr std::int64_t kept_disk_notice = 3 * 24 * 60 * 60;  // Seconds. It spans a weekend.
 
 // The shell keeps the deleted files open while the guest shuts down, so the copies are consistent.
 std::string command_to_save(const std::string& instance,
@@ -38,10 +40,25 @@ std::string command_to_save(const std::string& instance,
 
 class DataProblems {
  public:
-  DataProblems(const ClusterState& cluster, std::int64_t now) : cluster_(cluster), now_(now) {}
+  DataProblems(const ClusterState& cluster, std::int64_t now) : cluster_(cluster), now_(now) {
+    for (auto& [id, kept] : find_kept_disks(cluster)) kept_[kept.instance->name].push_back(kept);
+  }
+
+  void add_unreplicated_roles(const DesiredResource& desired, ResourceRow& row) const {
+    for (const UnreplicatedRole& role : find_unreplicated_roles(desired, cluster_)) {
+      const std::string name = row.name() + "." + role.role.value;
+      ProblemRow& problem = *row.add_data_problems();
+      problem.set_key("unreplicated-role/" + name);
+      problem.set_title(name + " cannot fail over");
+      problem.set_text("its disks have no replica, because it was declared with a single host");
+      problem.set_hint("it gets replicas at its next restart: agentctl restart " +
+                       role.instances.front().value + ". To do without, run: agentctl set " +
+                       row.name() + " " + role.role.value + ".disk_mode=local");
+    }
+  }
 
   void add_for(const Instance& instance, ResourceRow& row) const {
-    add_expiring_snapshots(instance, row);
+    add_kept_disks(instance, row);
     add_unreplicated_snapshots(instance, row);
     const Observed* vm = index_.copies(instance).current_vm();
     const HostView* host = vm ? index_.host(vm->host) : nullptr;
@@ -106,41 +123,37 @@ class DataProblems {
         "list. Otherwise, restore the file before the VM stops");
   }
 
-  void add_expiring_snapshots(const Instance& instance, ResourceRow& row) const {
-    if (!cluster_.jobs.snapshots || cluster_.jobs.snapshots->names.empty()) return;
-    // By the ID of the snapshot, and then by the volume.
-    std::map<std::string, std::map<std::string, std::int64_t>> last_expiry;
-    for (const SnapshotCopy& copy : find_snapshot_copies(
-             cluster_, index_, instance, value_or(cluster_.disk_records, instance.name))) {
-      const RetainedDisk* disk = find_retained(copy.host, copy.holder->retained);
-      for (const auto& [id, files] : copy.holder->snapshots) {
-        for (const std::string& volume : files.volumes) {
-          if (!volume.empty() && !instance.volumes.contains(volume)) continue;
-          std::int64_t& last = last_expiry[id][volume];
-          last = std::max(last, disk ? disk->expires_at : INT64_MAX);
-        }
-      }
-    }
-    for (const auto& [id, volumes] : last_expiry) {
-      std::int64_t expires_at = INT64_MAX;
-      for (const auto& [volume, last] : volumes) expires_at = std::min(expires_at, last);
-      const std::string* name = find_value(cluster_.jobs.snapshots->names, id);
-      if (name == nullptr || expires_at > now_ + snapshot_expiry_notice) continue;
+  // Lost writes may be needed at once. The other disks are reported when they begin to take space
+  // for longer than the retention period.
+  void add_kept_disks(const Instance& instance, ResourceRow& row) const {
+    const std::string& name = instance.name.value;
+    for (const KeptDisk& kept : value_or(kept_, instance.name)) {
+      const RetainedDisk& disk = *kept.disk;
+      const bool is_urgent = kept.has_lost_writes && !disk.outdated_replica;
+      if (kept.host->state == cierzo::HostState::lost ||
+          (!is_urgent && disk.expires_at > now_ + kept_disk_notice))
+        continue;
+      const std::string which = name + " --id " + disk.id;
       ProblemRow& problem = *row.add_data_problems();
-      problem.set_key("expiring-snapshot/" + instance.name.value + "/" + id);
-      problem.set_title("snapshot " + *name + " of " + instance.name.value +
-                        " is about to be lost");
-      problem.set_text("its last copy is on a retained disk that expires at " +
-                       format_wall_time(expires_at));
-      problem.set_hint("to keep its data, run: agentctl clone " + instance.name.value +
-                       " NAME --stopped --from-snapshot " + *name +
-                       "; to give it up, run: agentctl snapshot delete " + row.name() + " " +
-                       *name);
+      problem.set_key("kept-disk/" + name + "/" + disk.id);
+      problem.set_title("a retained disk of " + name + " waits for your decision");
+      problem.set_text("disk " + disk.id + (disk.pooled ? " in Ceph" : " on " + kept.host->name) +
+                       " does not expire, because it has " + describe_kept_disk(kept));
+      if (kept.has_lost_writes || kept.is_replaced_root) {
+        problem.set_hint("to return to it, run: agentctl disk restore " + which +
+                         "; to give it up, run: agentctl disk purge " + which);
+      } else {
+        const std::string& snapshot = *kept.snapshots.begin();
+        problem.set_hint("to copy its data, run: agentctl clone " + name +
+                         " NAME --stopped --from-snapshot " + snapshot +
+                         "; to give it up, run: agentctl snapshot delete " + row.name() + " " +
+                         snapshot);
+      }
     }
   }
 
-  // A new replica gets no snapshots, so they stay unprotected after a failover or a drain. A disk
-  // without a replica is a problem of its own.
+  // A replica lacks the snapshots from its absence until it has moved, which needs a third host. A
+  // disk without a replica is a problem of its own.
   void add_unreplicated_snapshots(const Instance& instance, ResourceRow& row) const {
     if (!cluster_.jobs.snapshots || cluster_.jobs.snapshots->names.empty() ||
         cluster_.jobs.snapshots->busy.contains(instance.resource))
@@ -164,7 +177,7 @@ class DataProblems {
       return "snapshot " + entry.first + " is only on " + *entry.second.begin();
     }));
     problem.set_hint(
-        "a new replica gets only later snapshots. Take one with: agentctl snapshot create " +
+        "its replica has only the later snapshots. Take one with: agentctl snapshot create " +
         row.name() + " NAME; if the old one is no longer needed, run: agentctl snapshot delete " +
         row.name() + " " + hosts.begin()->first);
   }
@@ -172,6 +185,7 @@ class DataProblems {
   const ClusterState& cluster_;
   const StateIndex index_{cluster_};
   const std::int64_t now_;
+  std::map<InstanceName, std::vector<KeptDisk>> kept_;
 };
 
 }  // namespace
@@ -181,6 +195,7 @@ void add_data_problems(const ClusterState& cluster, std::int64_t now, StatusView
   for (ResourceRow& row : *view.mutable_resources()) {
     const DesiredResource* desired = cluster.find_desired({row.name()});
     if (desired == nullptr || desired->resource->ensure == Ensure::absent) continue;
+    problems.add_unreplicated_roles(*desired, row);
     for (const Instance& instance : desired->instances) problems.add_for(instance, row);
   }
 }

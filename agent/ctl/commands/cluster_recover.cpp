@@ -57,7 +57,8 @@ std::string next_steps(const api::RecoverView& view) {
   if (!view.lost().empty()) out += lost_host_advice(view);
   return out +
          "Check the data of replicated VMs. A VM that moved after this catalog was written can\n"
-         "start on an older disk. Its newer replica is then retained until it expires. To use it:\n"
+         "start on an older disk. Its newer replica is then retained until you purge it. To use "
+         "it:\n"
          "  agentctl disk restore INSTANCE --id ID\n";
 }
 

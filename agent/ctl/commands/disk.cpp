@@ -355,7 +355,8 @@ const Registration disk_list_subcommand({.name = "disk list",
                                          .summary = "List replicated and retained disks",
                                          .description = R"(
 A replicated disk is in sync, syncing or degraded. A disk is retained for a
-limited time after its VM gets a new disk or is scaled in.
+limited time after its VM gets a new disk or is scaled in. One with the last
+copy of a snapshot or of lost writes stays until you give that up.
 )",
                                          .examples = {"agentctl disk list myweb-database-1"}},
                                         declare_disk_list, run_disk_list);

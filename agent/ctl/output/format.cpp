@@ -353,8 +353,9 @@ std::string show_disks(const api::DisksView& view) {
          {size_text(disk.size_bytes())},
          {disk.stateful() ? "yes" : "no"},
          {disk.retained_at()},
-         {disk.expires_at()}});
-    rows.push_back({{(disk.restoring() ? "being restored; " : "") + disk.reason()}});
+         {disk.has_kept_for() ? "never" : disk.expires_at()}});
+    rows.push_back({{(disk.restoring() ? "being restored; " : "") + disk.reason() +
+                     (disk.has_kept_for() ? "; it has " + disk.kept_for() : "")}});
   }
   return replicated +
          table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},

@@ -14,7 +14,9 @@ const draw_disks =
                                  make("small", {}, dotted(row.id, size(row.size_bytes)))],
                  Host: (row) => link("host", row.host),
                  Retained: (row) => [date(row.retained_at), make("small", {}, row.reason)],
-                 Expires: (row) => date(row.expires_at),
+                 Expires: (row) =>
+                   (row.kept_for ? ["never", make("small", {}, "It has " + row.kept_for)]
+                                 : date(row.expires_at)),
                  "": (row) => (row.restoring ? "being restored"
                                              : toolbar(action("restore_disk", row.instance, row.id),
                                                        action("purge_disk", row.instance, row.id))),

@@ -137,6 +137,13 @@ struct DiskSpace {
   std::uint64_t total = 0, free = 0;
 };
 
+// The VMs whose latest writes an instance has continued without. Their incarnations are in
+// [from, until). `until` is zero until the next VM has run.
+struct LeftBehind {
+  Incarnation from{}, until{};
+  bool operator==(const LeftBehind&) const = default;
+};
+
 // The catalog's record of where an instance has written data. It lets a leader without a report
 // from a host distinguish a new instance from one whose disk is on that host. Only stateful
 // instances, instances with external disks and instances with a pending restore have one.
@@ -167,6 +174,7 @@ struct DiskRecord {
   std::string undeleted{};
   // If the host of that disk was offline, its ID is unknown. Its last VM is then in [from, until).
   Incarnation undeleted_from{}, undeleted_until{};
+  std::vector<LeftBehind> left_behind{};  // The retained disks of these VMs do not expire.
 
   bool operator==(const DiskRecord&) const = default;
 };

@@ -654,7 +654,8 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const Supersessio
   DiskOwner owner = owner_of(name);
   require_no_writer({{"", path}});
   if (owner.unused || path_exists(migration_marker_path(name))) return remove_file(path);
-  owner.stateful = owner.stateful || stateful;
+  // A disk with snapshots may have their last copy, so it is not evicted either.
+  owner.stateful = owner.stateful || stateful || has_internal_snapshots(path);
   owner.reason = why.reason;
   owner.switched = why.cause == RetentionCause::switched;
   owner.image_changed = why.cause == RetentionCause::image_changed;

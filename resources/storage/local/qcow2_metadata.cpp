@@ -220,9 +220,16 @@ void apply_snapshot(const std::string& path, const std::string& name) {
   change_snapshot(path, "-a", name);
 }
 
+bool has_internal_snapshots(const std::string& path) {
+  bool has_any = false;
+  (void)guarded([&] {
+    has_any = qcow2_header(path).substr(snapshot_count_offset, 4) != std::string(4, '\0');
+  });
+  return has_any;
+}
+
 void delete_snapshot(const std::string& path, const std::string& name, bool returns_space) {
-  const bool has_any = qcow2_header(path).substr(snapshot_count_offset, 4) != std::string(4, '\0');
-  if (!has_any || !read_metadata_of(path).snapshots.contains(name)) return;
+  if (!has_internal_snapshots(path) || !read_metadata_of(path).snapshots.contains(name)) return;
   release_reserved_space(path, SpaceNeed::recovery);
   change_snapshot(path, "-d", name, returns_space);
 }

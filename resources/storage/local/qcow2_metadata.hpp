@@ -47,6 +47,8 @@ bool make_qemu_ignore_bitmaps(const std::string& path);
 // writing.
 void prepare_for_repair(const std::string& path);
 
+// False also for a file that cannot be read. It costs one read.
+[[nodiscard]] bool has_internal_snapshots(const std::string& path);
 // The next three take time in proportion to the file's metadata: 0.5 s for 100 GiB of data.
 void create_snapshot(const std::string& path, const std::string& name);
 // Gives the file the content of the snapshot. Precondition: it has no bitmaps.

@@ -423,9 +423,18 @@ Outcome FakeReplication::serve(const InstanceName& name, const Replicate& step) 
   stored.listed.storage_class = stored.disk.use.storage_class = step.storage_class;
   stored.disk.was_replica = true;
   for (const auto& [volume, bytes] : step.layout.sizes) {
-    if (!volume.empty()) stored.disk.volumes[volume].bytes = bytes;
+    if (volume.empty()) continue;
+    stored.disk.volumes[volume].bytes = bytes;
+    stored.disk.attached.insert(volume);
   }
   if (!reuse_copy(name, step, stored)) stored.listed.method = step.method;
+  FakeProvider* const primary =
+      step.snapshots.empty() ? nullptr : host_.config_.reach_replica(step.address);
+  if (const auto* disk = primary ? find_value(primary->disks_.overlays, name) : nullptr) {
+    for (const auto& snapshot : disk->snapshots) {
+      if (step.snapshots.contains(snapshot.first)) stored.disk.snapshots.insert(snapshot);
+    }
+  }
   if (stored.listed.method == SyncMethod::comparison) {
     stored.listed.preparing = true;
     stored.listed.port = 0;
