@@ -42,6 +42,7 @@
 #include "agent/worker/backup/performer.hpp"
 #include "agent/worker/checks/socket_probe.hpp"
 #include "agent/worker/jobs/scrub_task.hpp"
+#include "agent/worker/snapshot_courier.hpp"
 #include "agent/worker/upgrade/programs.hpp"
 #include "resources/guest/ssh/session.hpp"
 #include "resources/os/host_info.hpp"
@@ -162,6 +163,8 @@ class Daemon final : private PeerNetwork, private AgentProcess {
             {config.self, config.bandwidth_limit, config.migration_link, read_link_speed_to}),
         backups_(*drivers_->backup, *drivers_->transfers, config.state + "/backup"),
         chains_(executor_, *this, *drivers_->backup, config.state + "/backup"),
+        snapshots_(executor_, *this, *drivers_,
+                   [&io](std::function<void()> call) { asio::post(io, std::move(call)); }),
         doctor_(executor_, *this,
                 doctor::make_host_probes(
                     config, networks_, tunnel_config(config).address, resolve_address,
@@ -397,6 +400,10 @@ class Daemon final : private PeerNetwork, private AgentProcess {
                 return bandwidth_.received(from, *grant);
               if (const auto* chains = std::get_if<BackupChains>(&message))
                 return chains_.received(*chains);
+              if (const auto* request = std::get_if<SnapshotRequest>(&message))
+                return snapshots_.received(from, *request);
+              if (auto* blocks = std::get_if<SnapshotBlocks>(&message))
+                return snapshots_.received(std::move(*blocks));
               if (const auto* checkup = std::get_if<DoctorMessage>(&message))
                 return doctor_.received(from, *checkup);
               agent_.received(from, std::move(message));
@@ -477,6 +484,7 @@ class Daemon final : private PeerNetwork, private AgentProcess {
   BandwidthBudget bandwidth_;
   BackupPerformer backups_;
   ChainCourier chains_;
+  SnapshotCourier snapshots_;
   doctor::Service doctor_;
   TaskRunner tasks_;
   std::unique_ptr<api::Server> server_;

@@ -117,8 +117,8 @@ void add_snapshot_warnings(const ClusterState& cluster, HostId host, api::DrainV
       const std::string& name = instance.name.value;
       if (!found.only_there.empty()) {
         view.add_snapshots_left_behind(
-            name + " leaves these snapshots behind, and they are lost when the retained disk on " +
-            view.host() + " expires: " + manifests::join(found.only_there, ", ") +
+            name + " leaves these snapshots behind, on a retained disk on " + view.host() + ": " +
+            manifests::join(found.only_there, ", ") +
             (view.for_reboot() ? "; to keep them, stop the VM until the host is undrained" : ""));
       }
       if (!found.elsewhere_too.empty()) {

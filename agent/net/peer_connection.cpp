@@ -116,7 +116,8 @@ bool PeerConnection::is_idle() const {
 bool PeerConnection::send(const PeerMessage& message, Instant now) {
   note_use(now);
   const auto* job = std::get_if<JobMessage>(&message);
-  if (std::holds_alternative<ImageRequest>(message) || (job != nullptr && job->may_request_bulk))
+  if (std::holds_alternative<ImageRequest>(message) ||
+      std::holds_alternative<SnapshotRequest>(message) || (job != nullptr && job->may_request_bulk))
     rate_limit_.expect(image_bytes_max + image_header_bytes);
   const std::uint64_t copy_id = links_.size() > 1 ? redundancy_.on_send(message) : 0;
   std::string excess;

@@ -483,6 +483,7 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   const bool bulk = std::holds_alternative<ImageBytes>(message) ||
                     (job != nullptr && job->is_bulk) ||
                     std::holds_alternative<BackupChains>(message) ||
+                    std::holds_alternative<SnapshotBlocks>(message) ||
                     (checkup != nullptr && checkup->bytes.size() > small_bytes_max);
   return bulk ? link->second.send_bulk(encode(message, 0, nullptr, shared_.config.format_level()),
                                        instant_now())

@@ -135,6 +135,7 @@ void describe(Table<ExpectVm>& table) {
   table.add("like", &ExpectVm::like, required);
   table.add("disk_bytes", &ExpectVm::disk_bytes);
   table.add("replica", &ExpectVm::replica);
+  table.add("snapshots", &ExpectVm::snapshots, long_list);
 }
 
 void describe(Table<TunnelTicket>& table) {
@@ -148,11 +149,34 @@ void describe(Table<VmExpected>& table) {
   table.add("error", &VmExpected::error, note);
   table.add("there", &VmExpected::there, long_text);
   table.add("ticket", &VmExpected::ticket);
+  table.add("snapshot_bytes", &VmExpected::snapshot_bytes);
+  table.add("copied_bytes", &VmExpected::copied_bytes);
 }
 
 void describe(Table<BackupChains>& table) {
   table.add("instance", &BackupChains::instance, required);
   table.add("chains", &BackupChains::chains, long_text);
+}
+
+void describe(Table<SnapshotRequest>& table) {
+  table.add("number", &SnapshotRequest::number);
+  table.add("instance", &SnapshotRequest::instance, required);
+  table.add("volume", &SnapshotRequest::volume);
+  table.add("snapshot", &SnapshotRequest::snapshot);
+  table.add("base", &SnapshotRequest::base);
+  table.add("offset", &SnapshotRequest::offset);
+}
+
+void describe(Table<SnapshotBlocks>& table) {
+  table.add("number", &SnapshotBlocks::number);
+  table.add("error", &SnapshotBlocks::error, note);
+  table.add("snapshots", &SnapshotBlocks::snapshots, long_list);
+  table.add("file_bytes", &SnapshotBlocks::file_bytes);
+  table.add("stored", &SnapshotBlocks::stored);
+  table.add("data", &SnapshotBlocks::data, at_most(image_bytes_max) | long_text);
+  table.add("zeroed", &SnapshotBlocks::zeroed, long_list);
+  table.add("unwritten", &SnapshotBlocks::unwritten, long_list);
+  table.add("next", &SnapshotBlocks::next);
 }
 
 void describe(Table<Event>& table) {

@@ -311,6 +311,7 @@ void describe(Table<MigrateVm>& table) {
   table.add("to_name", &MigrateVm::to_name);
   table.add("replica", &MigrateVm::replica);
   table.add("evacuates", &MigrateVm::evacuates);
+  table.add("snapshots", &MigrateVm::snapshots, long_list);
 }
 
 void describe(Table<FenceVm>& table) { table.add("incarnation", &FenceVm::incarnation); }
@@ -338,6 +339,8 @@ void describe(Table<Replicate>& table) {
   table.add("reuses", &Replicate::reuses);
   table.add("reuses_disk", &Replicate::reuses_disk);
   table.add("reserved_disks", &Replicate::reserved_disks, long_list);
+  table.add("snapshots", &Replicate::snapshots, long_list);
+  table.add("primary", &Replicate::primary);
   table.add("lacks_space", &Replicate::lacks_space);
   table.add("storage_class", &Replicate::storage_class);
   table.add("audit", &Replicate::audit);

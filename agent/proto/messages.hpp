@@ -11,6 +11,7 @@
 #include "monitor/health/path_quality.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/model/action.hpp"
+#include "resources/model/storage/snapshot_transfer.hpp"
 
 namespace cierzo {
 
@@ -151,7 +152,8 @@ struct ExpectVm {
   Stamp id;
   StartVm like;  // The instance and the incarnation of the VM.
   std::uint64_t disk_bytes = 0;
-  std::uint64_t replica = 0;  // See MigrateVm::replica.
+  std::uint64_t replica = 0;  // This and `snapshots` are as in MigrateVm.
+  std::set<std::string> snapshots{};
 };
 // What the source of a live migration needs to connect to the target (agent/tunnel).
 struct TunnelTicket {
@@ -167,6 +169,9 @@ struct VmExpected {
   // Migration::prepare_incoming_migration(), and an argument of Migration::migrate().
   std::string there;
   TunnelTicket ticket{};
+  // The progress of the target's copy of the snapshots. Unless `snapshot_bytes` is 0, the target is
+  // not ready yet, and the source keeps asking.
+  std::uint64_t snapshot_bytes = 0, copied_bytes = 0;
 };
 
 // Source to target after a live migration: the records of the VM's last backups, which let its next
@@ -229,6 +234,6 @@ using PeerMessage =
                  ForwardAnswer, ReplicatedEvents, ImageRequest, ImageBytes, ExpectVm, VmExpected,
                  JobMessage, LinkReport, AddressTest, AddressTested, UsageQuestion, UsageAnswer,
                  PathReport, ReachMessage, BandwidthRequest, BandwidthGrant, BackupChains,
-                 DoctorMessage>;
+                 DoctorMessage, SnapshotRequest, SnapshotBlocks>;
 
 }  // namespace cierzo

@@ -16,6 +16,8 @@ constexpr Duration migration_call_deadline = 20s;
 constexpr Duration expect_deadline = 60s;  // For creating the destination disk.
 constexpr Duration answer_deadline = expect_deadline + 10s;
 constexpr Duration ask_every = 1s;
+// The copy of the snapshots has no limit of its own. It ends when the source stops asking.
+constexpr Duration snapshot_copy_deadline = std::chrono::days(30), unasked_copy_limit = 10s;
 // Short, because the VM stays paused until the end is noticed.
 constexpr Duration progress_interval = 100ms;
 // How long a migration may hold up the VM. Each failure adds as much, because the switchover waits
@@ -105,7 +107,8 @@ void Migrator::request_admission(const InstanceName& name, std::uint64_t disk_by
   StartVm like;
   like.instance = move.order.instance;
   like.incarnation = move.order.incarnation;
-  peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes, move.order.replica});
+  peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes, move.order.replica,
+                                      move.order.snapshots});
   run_after(name, ask_every, [this, name, disk_bytes] { request_admission(name, disk_bytes); });
 }
 
@@ -114,6 +117,12 @@ void Migrator::received(HostId from, const VmExpected& answer) {
   if (found == outgoing_.end()) return;
   Outgoing& move = found->second;
   if (!move.asked || move.id != answer.id || move.order.to != from) return;
+  if (answer.snapshot_bytes != 0) {
+    move.asked = executor_.now();
+    reported_[answer.instance].bytes = answer.snapshot_bytes;
+    reported_[answer.instance].done = answer.copied_bytes;
+    return owner_.report_soon();
+  }
   move.asked.reset();
   if (!answer.error.empty()) {
     return finish_outgoing(
@@ -253,10 +262,18 @@ void Migrator::forget_outgoing(const InstanceName& name) {
 
 // ---- Destination
 
+Migrator::~Migrator() {
+  for (const auto& [source, order] : announced_) {
+    if (order.copy) order.copy->cancel("the agent is stopping");
+  }
+}
+
 void Migrator::expect_incoming(const Command& order) {
   Announced& known = announced_[order.action.on];
   // A duplicate or late command must not admit the source a second time.
-  if (known.id < order.id) known = {order.id, order.action.instance};
+  if (known.id >= order.id) return;
+  if (known.copy) known.copy->cancel("another migration has begun");
+  known = {order.id, order.action.instance};
 }
 
 void Migrator::answer_source(HostId to, const VmExpected& answer) {
@@ -273,8 +290,14 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   const auto order = announced_.find(from);
   const bool ordered =
       order != announced_.end() && order->second.id == wanted.id && order->second.name == name;
+  if (ordered) order->second.asked_at = executor_.now();
   if (ordered && std::exchange(order->second.asked, true)) {
-    if (order->second.answer) peers_.send(from, *order->second.answer);
+    if (order->second.answer) {
+      peers_.send(from, *order->second.answer);
+    } else if (order->second.copy) {
+      const TaskControl::Progress copied = order->second.copy->progress();
+      peers_.send(from, VmExpected{wanted.id, name, {}, {}, {}, copied.bytes + 1, copied.done});
+    }
     return;
   }
   const std::string why = !is_supported() ? "the host does not support live migration"
@@ -282,13 +305,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
                                           : owner_.arrival_problem(name);
   if (!why.empty()) return answer_source(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
-  offload_call(
-      executor_, action_strand(Pool::disk, name.value, wanted.like.instance.resource),
-      expect_deadline, "creating the destination disk timed out",
-      [driver = driver_, wanted, there] {
-        return driver->prepare_incoming_migration(wanted.like, wanted.disk_bytes, wanted.replica,
-                                                  *there);
-      },
+  const auto admit =
       lifetime_.bind([this, from, id = wanted.id, name, there](const Outcome& outcome) {
         if (!outcome.ok()) return answer_source(from, {id, name, outcome.text, {}});
         admitted_[name] = false;
@@ -296,7 +313,44 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         const Outcome admission = tunnel_->admit(from, name, ticket);
         owner_.arrival_expected(name);
         answer_source(from, {id, name, admission.text, *there, ticket});
+      });
+  offload_call(
+      executor_, action_strand(Pool::disk, name.value, wanted.like.instance.resource),
+      expect_deadline, "creating the destination disk timed out",
+      [driver = driver_, wanted, there] {
+        return driver->prepare_incoming_migration(wanted.like, wanted.disk_bytes, wanted.replica,
+                                                  *there);
+      },
+      lifetime_.bind([this, from, wanted, admit](const Outcome& outcome) {
+        if (!outcome.ok() || wanted.snapshots.empty()) return admit(outcome);
+        copy_snapshots(from, wanted, admit);
       }));
+}
+
+// The instance's strand keeps the removal of the disk and the next migration from its files.
+void Migrator::copy_snapshots(HostId from, const ExpectVm& wanted,
+                              std::function<void(Outcome)> done) {
+  Announced& order = announced_.at(from);
+  if (order.id != wanted.id) return done(migration_canceled());
+  order.copy = std::make_shared<TaskControl>();
+  offload_call(
+      executor_, action_strand(Pool::migration, order.name.value, wanted.like.instance.resource),
+      snapshot_copy_deadline, "copying the snapshots timed out",
+      [driver = driver_, name = order.name, from, ids = wanted.snapshots, copy = order.copy] {
+        return driver->copy_snapshots(name, from, ids, *copy);
+      },
+      std::move(done));
+  cancel_copy_unless_wanted(from, wanted.id, order.copy);
+}
+
+void Migrator::cancel_copy_unless_wanted(HostId from, Stamp id,
+                                         const std::shared_ptr<TaskControl>& copy) {
+  const Announced& order = announced_.at(from);
+  if (order.id != id || order.answer) return;
+  if (executor_.now() >= order.asked_at + unasked_copy_limit)
+    return copy->cancel("the source has given up the migration");
+  executor_.after(ask_every,
+                  lifetime_.bind([=, this] { cancel_copy_unless_wanted(from, id, copy); }));
 }
 
 void Migrator::reject_arrival(const InstanceName& name) {

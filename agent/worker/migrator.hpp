@@ -2,7 +2,8 @@
 // loop only.
 //
 //   source:       MigrateVm -> begin_outgoing() -> ExpectVm
-//   destination:  Migration::prepare_incoming_migration(), MigrationTunnel::admit() -> VmExpected
+//   destination:  Migration::prepare_incoming_migration(), copy_snapshots(),
+//                 MigrationTunnel::admit() -> VmExpected
 //   source:       MigrationTunnel::open() -> Migration::migrate() -> poll the progress
 //
 // The VM arrives paused, and the leader decides from both hosts' reports which VM continues. Either
@@ -45,6 +46,7 @@ class Migrator {
       : executor_(executor), driver_(driver), tunnel_(tunnel), peers_(peers), owner_(owner) {}
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
+  ~Migrator();
 
   [[nodiscard]] bool is_supported() const { return driver_ != nullptr && tunnel_ != nullptr; }
 
@@ -99,8 +101,10 @@ class Migrator {
   struct Announced {
     Stamp id;
     InstanceName name;
-    bool asked = false;                  // The source has sent its ExpectVm.
-    std::optional<VmExpected> answer{};  // Empty while the disk is being created.
+    bool asked = false;                   // The source has sent its ExpectVm.
+    std::optional<VmExpected> answer{};   // Empty while the disk is being created.
+    std::shared_ptr<TaskControl> copy{};  // Set once the copy of the snapshots has begun.
+    Time asked_at{};                      // The last time that the source has asked.
   };
   void request_admission(const InstanceName& name, std::uint64_t disk_bytes);
   void open_tunnel(const InstanceName& name, const TunnelTicket& ticket, const std::string& there);
@@ -109,6 +113,8 @@ class Migrator {
   void enforce_timeouts(const InstanceName& name);
   void take_progress(const InstanceName& name, const MigrationProgress& progress);
   void finish_outgoing(const InstanceName& name, const Outcome& outcome);
+  void copy_snapshots(HostId from, const ExpectVm& wanted, std::function<void(Outcome)> done);
+  void cancel_copy_unless_wanted(HostId from, Stamp id, const std::shared_ptr<TaskControl>& copy);
   void answer_source(HostId to, const VmExpected& answer);
   void abort_in_hypervisor(const InstanceName& name);
   // Wraps a callback so that it runs only while this object lives and the same migration runs.

@@ -209,6 +209,7 @@ struct MigrateVm {
   // True if the migration is for a drain, a degraded host, a rebalancing or a user's request. It is
   // canceled when that cause ends.
   bool evacuates = false;
+  std::set<std::string> snapshots{};  // The IDs of those that a copied disk takes along.
 };
 
 // Aborts the MigrateVm that the host has received before it, and ends after that one. It may come

@@ -21,6 +21,7 @@ class BackupDriver;
 class CheckProbe;
 class DiskWatch;
 class NetworkProbe;
+class RemoteSnapshots;
 class ScrubDriver;
 class SnapshotDriver;
 class Transfers;
@@ -36,15 +37,16 @@ struct HostDrivers {
   Migration* migration = nullptr;
   Console* console = nullptr;
   Replication* replication = nullptr;
-  BackupDriver* backup = nullptr;       // See backup.hpp.
-  NetworkProbe* network = nullptr;      // See network_probe.hpp.
-  ScrubDriver* scrub = nullptr;         // See scrub.hpp.
-  SnapshotDriver* snapshots = nullptr;  // See snapshots.hpp.
-  UsageSource* usage = nullptr;         // See usage.hpp.
-  CheckProbe* checks = nullptr;         // See check_probe.hpp.
-  DiskWatch* disk_watch = nullptr;      // See disk_watch.hpp.
-  Transfers* transfers = nullptr;       // See os/transfers.hpp.
-  SpaceWatch* space_watch = nullptr;    // See space_watch.hpp.
+  BackupDriver* backup = nullptr;               // See backup.hpp.
+  NetworkProbe* network = nullptr;              // See network_probe.hpp.
+  ScrubDriver* scrub = nullptr;                 // See scrub.hpp.
+  SnapshotDriver* snapshots = nullptr;          // See snapshots.hpp.
+  UsageSource* usage = nullptr;                 // See usage.hpp.
+  CheckProbe* checks = nullptr;                 // See check_probe.hpp.
+  DiskWatch* disk_watch = nullptr;              // See disk_watch.hpp.
+  Transfers* transfers = nullptr;               // See os/transfers.hpp.
+  SpaceWatch* space_watch = nullptr;            // See space_watch.hpp.
+  RemoteSnapshots* remote_snapshots = nullptr;  // See storage/nbd/remote_snapshots.hpp.
 };
 
 }  // namespace cierzo

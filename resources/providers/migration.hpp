@@ -4,12 +4,14 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "resources/common/outcome.hpp"
 #include "resources/model/action.hpp"
+#include "resources/os/task_control.hpp"
 
 namespace cierzo {
 
@@ -65,6 +67,11 @@ class Migration {
                                                            std::uint64_t disk_bytes,
                                                            std::uint64_t replica,
                                                            std::string& destination) = 0;
+  // Gives the empty disk of that call these snapshots of the disk on the host `from`. It takes as
+  // long as the copy does.
+  [[nodiscard]] virtual Outcome copy_snapshots(const InstanceName& name, HostId from,
+                                               const std::set<std::string>& ids,
+                                               TaskControl& control) = 0;
 
   // The following calls are for the source.
 

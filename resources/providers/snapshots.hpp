@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "resources/model/storage/snapshot.hpp"
+#include "resources/model/storage/snapshot_transfer.hpp"
 #include "resources/providers/backup.hpp"
 #include "resources/providers/compute.hpp"
 
@@ -62,6 +63,9 @@ class SnapshotDriver {
   // this host does not have.
   [[nodiscard]] virtual VolumePaths export_disks(const ExportOrder& order,
                                                  TaskControl& control) = 0;
+
+  // Answers another host's request from the instance's disk, which may be in use. Throws Refused.
+  [[nodiscard]] virtual SnapshotBlocks read(const SnapshotRequest& request) = 0;
 
   [[nodiscard]] virtual Outcome remove(const InstanceName& name, const DeleteSnapshot& work) = 0;
   // Reverts the disk to a snapshot, which takes minutes for a large disk in the Ceph pool.

@@ -124,8 +124,8 @@ std::optional<ApiResponse> refuse_loss(const ClusterState& cluster, const Desire
   if (request.from == HostId{} || body.leave_snapshots()) return std::nullopt;
   const auto left = find_snapshots_left_behind(cluster, {name, {}, request.from, request.to});
   if (left.empty()) return std::nullopt;
-  return refused(name.value + " would leave these snapshots behind, and they are lost when its " +
-                     "retained disk expires: " + manifests::join(left, ", "),
+  return refused(name.value + " would leave these snapshots behind, on a retained disk: " +
+                     manifests::join(left, ", "),
                  {}, "to accept that, add --leave-snapshots");
 }
 

@@ -66,7 +66,7 @@ class SnapshotRows {
       const SnapshotCopies copies = find_snapshot_copies(cluster, index_, *instance, record);
       add_copies(copies, row);
       const std::string risk =
-          describe_snapshot_risk(index_, *instance, record, copies, snapshot.id());
+          describe_snapshot_risk(cluster, index_, *instance, record, copies, snapshot.id());
       if (!risk.empty()) risks.push_back(name + ": " + risk);
     }
     row.set_survives_failover(risks.empty());

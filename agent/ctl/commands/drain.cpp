@@ -266,23 +266,22 @@ std::vector<Option> declare_drain(DrainOptions& options) {
 const Registration drain_subcommand({.name = "host drain",
                                      .summary = "Evacuate a host so that it can be shut down",
                                      .description = R"(
-VMs are live-migrated together with their local disks. The host takes no new VMs
-until `agentctl host undrain`.
+VMs are live-migrated together with their local disks and snapshots. The host
+takes no new VMs until `agentctl host undrain`.
 
 A VM that cannot be live-migrated is restarted on another host, after you have
 confirmed that. --yes also covers the VMs whose migrations fail later. A
 stateless VM with a local disk then gets an empty disk, and its old disk is
 retained. A stateful VM with a local disk stays, and the drain fails.
-Snapshots that only this host has are left behind, which needs confirmation too.
+A snapshot that cannot follow its disk needs confirmation too.
 
 Replicas move to other hosts too, and the drain waits until the disks are in
 sync. It fails while the host has the only current copy of a replicated disk,
 and it names each disk that is left without redundancy.
 
-With --for-reboot, replicas and their snapshots stay on the host, and get only
-the changes when it is back. The command first names the disks that have one
-copy meanwhile. Undrain the host before you drain the next one. A local disk
-still moves without its snapshots, unless you stop its VM first.
+With --for-reboot, replicas stay on the host, and get only the changes when it
+is back. The command first names the disks that have one copy meanwhile. Undrain
+the host before you drain the next one.
 )",
                                      .examples = {"agentctl host drain node2",
                                                   "agentctl host drain node2 --for-reboot"}},

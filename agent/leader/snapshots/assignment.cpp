@@ -146,7 +146,8 @@ Assignment check_snapshot(const ClusterState& cluster, const DesiredResource& de
     });
     if (!is_reported)
       checked.wait_reason = index.host_name({part.host()}) + " has not reported it for " + name;
-    const std::string risk = describe_snapshot_risk(index, *instance, record, copies, job.id());
+    const std::string risk =
+        describe_snapshot_risk(cluster, index, *instance, record, copies, job.id());
     if (part.replica() == 0 && !risk.empty()) checked.warnings.push_back(name + ": " + risk);
   }
   return checked;

@@ -339,6 +339,9 @@ struct Replicate {
   CopyHistory history{};
   // For `serve`: the keys of `layout.sizes` whose full size is reserved.
   std::set<std::string> reserved_disks{};
+  // For `serve`: the IDs of the snapshots that the replica is to have, and the host of the disk.
+  std::set<std::string> snapshots{};
+  HostId primary{};
 };
 
 }  // namespace cierzo

@@ -51,8 +51,8 @@ struct Host {
   Standbys standbys{hypervisor, disks, files};
   LibvirtCompute compute{config,  hypervisor,  storage,  images,  ssh,
                          console, replication, firewall, standbys};
-  LibvirtMigration migration{hypervisor, compute, storage, replication.replicas(),
-                             config.migration_directory};
+  LibvirtMigration migration{
+      hypervisor, compute, storage, disks, replication.replicas(), config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
   LibvirtBackup backup{config, hypervisor, storage, disks.classes(), guests};
@@ -77,7 +77,8 @@ struct Host {
                             nullptr,
                             compute.is_test_driver() ? nullptr : &disk_watch,
                             &hypervisor.transfers,
-                            compute.is_test_driver() ? nullptr : &space_watch};
+                            compute.is_test_driver() ? nullptr : &space_watch,
+                            &replication.replicas().remote_snapshots};
 };
 
 }  // namespace cierzo::libvirt

@@ -18,6 +18,7 @@
 #include "resources/providers/libvirt/convergence.hpp"
 #include "resources/providers/libvirt/host_uuid_relay.hpp"
 #include "resources/providers/libvirt/replication/monitor.hpp"
+#include "resources/storage/local/qcow2_metadata.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -361,6 +362,24 @@ Outcome LibvirtMigration::prepare_incoming_migration(const StartVm& like, std::u
       replicas_.lend_files_to_migration(instance, replica);
     provide_socket_directory(directory_, connection);
     destination = describe_destination(compute_.prepare_domain(like, image), connection);
+  });
+}
+
+// The migration sends only the blocks that the source has written, so the files must be empty again
+// afterward. A snapshot of their first state brings that about.
+Outcome LibvirtMigration::copy_snapshots(const InstanceName& name, HostId from,
+                                         const std::set<std::string>& ids, TaskControl& control) {
+  return guarded([&] {
+    if (!disks_.has_incoming_migration(name) || hypervisor_.find(name))
+      refuse("this host does not expect " + name.value);
+    const std::string empty = "empty";
+    const VolumePaths files = disks_.files(name);
+    for (const auto& [volume, path] : files) create_snapshot(path, empty);
+    replicas_.remote_snapshots.copy(from, name, ids, files, control);
+    for (const auto& [volume, path] : files) {
+      apply_snapshot(path, empty);
+      delete_snapshot(path, empty);
+    }
   });
 }
 

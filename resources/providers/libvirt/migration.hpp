@@ -15,8 +15,9 @@
 #include "resources/providers/storage_drivers.hpp"
 
 namespace cierzo {
+class Disks;
 class ReplicaStore;
-}
+}  // namespace cierzo
 
 namespace cierzo::libvirt {
 
@@ -56,15 +57,18 @@ class LibvirtMigration : public Migration {
  public:
   // QEMU creates the sockets of arriving domains in `directory`.
   LibvirtMigration(Hypervisor& hypervisor, LibvirtCompute& compute, StorageDrivers& storage,
-                   ReplicaStore& replicas, std::string directory)
+                   const Disks& disks, ReplicaStore& replicas, std::string directory)
       : hypervisor_(hypervisor),
         compute_(compute),
         storage_(storage),
+        disks_(disks),
         replicas_(replicas),
         directory_(std::move(directory)) {}
 
   Outcome prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
                                      std::uint64_t replica, std::string& destination) override;
+  Outcome copy_snapshots(const InstanceName& name, HostId from, const std::set<std::string>& ids,
+                         TaskControl& control) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
   Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
                   const MigrationSockets& sockets, const std::string& destination) override;
@@ -75,6 +79,7 @@ class LibvirtMigration : public Migration {
   Hypervisor& hypervisor_;
   LibvirtCompute& compute_;
   StorageDrivers& storage_;
+  const Disks& disks_;
   ReplicaStore& replicas_;
   const std::string directory_;
 };

@@ -1,5 +1,5 @@
 // Keeps the copies of a replicated disk on their hosts while those reboot, because a replica on
-// another host costs a full copy and has no snapshots. These rules only delay a sync or a live
+// another host costs a full copy. These rules only delay a sync or a live
 // migration, and never a failover. Pure. (docs/design/STORAGE.md, "Reboots")
 //
 // Precondition of all functions: the instance has a VM.

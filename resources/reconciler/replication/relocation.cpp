@@ -5,6 +5,7 @@
 
 #include "resources/reconciler/instances/growth.hpp"
 #include "resources/reconciler/replication/sync.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/storage/promotion.hpp"
 
 namespace cierzo::reconciler {
@@ -66,12 +67,16 @@ bool is_worth_a_move(const Context& ctx, const Subject& s, const HostView& from,
   return was_apart == is_apart ? is_full : is_apart;
 }
 
-// A new replica has no snapshots, so they would no longer survive a failover.
-bool keeps_snapshots(const Subject& s, const HostView& host, const RecordedReplica& replica) {
-  return std::ranges::any_of(host.snapshot_holders, [&](const SnapshotHolder& holder) {
-    return holder.replica == replica.generation && holder.instance == s.name &&
-           !holder.snapshots.empty();
-  });
+// A replica that has caught up lacks the snapshots from its absence. Only a new one gets them.
+bool lacks_snapshots(const Context& ctx, const Subject& s, const HostView& host) {
+  const RecordedReplica* replica = replica_on(ctx.disk_record(s).replication, host.id);
+  const auto is_missing = [&](const std::string& id) {
+    return std::ranges::none_of(host.snapshot_holders, [&](const SnapshotHolder& holder) {
+      return holder.replica == replica->generation && holder.instance == s.name &&
+             holder.snapshots.contains(id);
+    });
+  };
+  return replica && std::ranges::any_of(snapshots_to_copy(ctx, s), is_missing);
 }
 
 // No disk grows and no snapshot is deleted during a sync, and the guest may need the space now.
@@ -96,7 +101,7 @@ const HostView* find_replaced_replica(const Context& ctx, const Subject& s) {
         !from.inventory_known ||
         is_overbooked(ctx, from,
                       reserve.due() + reserve.needed_after_loss_of(*ctx.index.host(s.vm->host)));
-    if (keeps_snapshots(s, from, replica) || !is_worth_a_move(ctx, s, from, to, is_full)) continue;
+    if (!is_worth_a_move(ctx, s, from, to, is_full || lacks_snapshots(ctx, s, from))) continue;
     if (lacks_reserve(ctx, s, from)) return &from;
     if (!found || has_copy_in_zone(ctx, s, from, from.id)) found = &from;
   }
@@ -110,8 +115,9 @@ const HostView* Relocations::find_replica_to_move(const Subject& s, Duration del
     if (!host || !StateIndex::answers(*host) || host->maintenance) return nullptr;
     const bool is_beside_copy = has_copy_in_zone(ctx_, s, *host, host->id);
     const bool is_full = lacks_reserve(ctx_, s, *host);
-    if ((!is_full && !is_beside_copy) || keeps_snapshots(s, *host, replica)) continue;
-    if (!is_beside_copy && !lacks_reserve(ctx_, s, *host, delay))
+    const bool is_deficient = is_beside_copy || lacks_snapshots(ctx_, s, *host);
+    if (!is_full && !is_deficient) continue;
+    if (!is_deficient && !lacks_reserve(ctx_, s, *host, delay))
       ctx_.requeue(ctx_.cluster.now + delay / 4);
     else if (!found || is_full)
       found = host;

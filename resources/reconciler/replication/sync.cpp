@@ -5,6 +5,7 @@
 
 #include "resources/common/lookup.hpp"
 #include "resources/reconciler/replication/cleanup.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/scheduler/replica_placement.hpp"
 #include "resources/storage/promotion.hpp"
 
@@ -163,6 +164,8 @@ Decision ReplicaSync::start_replica_server(const Subject& s, const RecordedRepli
     if (!volume.thin) step.reserved_disks.insert(name);
   }
   step.generations = vm.primary.bitmaps;
+  step.snapshots = snapshots_to_copy(ctx_, s);
+  if (!step.snapshots.empty()) step.primary = vm.host;
   step.method = has_others ? SyncMethod::comparison : SyncMethod::full;
   step.reuses = copy.generation;
   step.reuses_disk = copy.is_disk;

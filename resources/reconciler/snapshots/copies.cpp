@@ -10,6 +10,8 @@ namespace {
 
 using CopyPlace = SnapshotCopy::Place;
 
+constexpr std::uint32_t snapshot_copies_level = 2;  // From it on, every host can copy snapshots.
+
 // Returns the host with the instance's local disk, or zero.
 HostId find_disk_host(const StateIndex& index, const Instance& instance, const DiskRecord& record) {
   const Copies copies = index.copies(instance);
@@ -36,7 +38,7 @@ std::string describe_left_behind(const SnapshotCopy& copy) {
       return "it is only on the replica on " + host + ", where a rollback moves the VM";
     case CopyPlace::retained_disk:
       return "it is only on the retained disk " + copy.holder->retained +
-             (copy.holder->pooled ? "" : " on " + host) + ", and is lost when that disk expires";
+             (copy.holder->pooled ? "" : " on " + host);
     default:
       return "it is only on an outdated copy on " + host + ", which is about to be retained";
   }
@@ -79,9 +81,9 @@ bool has_last_snapshot_copy(const ClusterState& cluster, const SnapshotCopies& c
   });
 }
 
-std::string describe_snapshot_risk(const StateIndex& index, const Instance& instance,
-                                   const DiskRecord& record, const SnapshotCopies& copies,
-                                   const std::string& id) {
+std::string describe_snapshot_risk(const ClusterState& cluster, const StateIndex& index,
+                                   const Instance& instance, const DiskRecord& record,
+                                   const SnapshotCopies& copies, const std::string& id) {
   const auto best = std::ranges::find_if(copies, [&](const auto& copy) { return copy.has(id); });
   if (best == copies.end()) return "no host reports it";
   if (best->place != CopyPlace::disk) {
@@ -93,7 +95,9 @@ std::string describe_snapshot_risk(const StateIndex& index, const Instance& inst
   const StorageTraits storage = storage_traits(instance.disk);
   if (storage.survives_host_loss) return {};
   const std::string only = "it is only on " + best->host->name + ", so it does not survive ";
-  if (!storage.replicated) return only + "a failover or a live migration";
+  const bool is_copied = find_snapshots_to_copy(cluster, copies).contains(id);
+  if (!storage.replicated)
+    return only + (is_copied ? "the loss of that host" : "a failover or a live migration");
   std::string lacking;
   bool is_replicated = false;
   for (const RecordedReplica& replica : record.replication.replicas) {
@@ -110,9 +114,26 @@ std::string describe_snapshot_risk(const StateIndex& index, const Instance& inst
          lacking;
 }
 
+std::set<std::string> find_snapshots_to_copy(const ClusterState& cluster,
+                                             const SnapshotCopies& copies) {
+  std::set<std::string> ids;
+  if (cluster.format_level < snapshot_copies_level) return ids;
+  for (const SnapshotCopy& copy : copies) {
+    if (copy.place != CopyPlace::disk || copy.holder->pooled) continue;
+    for (const auto& [id, files] : copy.holder->snapshots) {
+      const auto& catalog = cluster.jobs.snapshots;
+      if (copy.has(id) && (!catalog || catalog->may_be_wanted(id, copy.host->id)) &&
+          !is_suspect_snapshot(cluster, id, copy.holder->instance, copy.host->id))
+        ids.insert(id);
+    }
+  }
+  return ids;
+}
+
 SnapshotsOnHost find_snapshots_on(const ClusterState& cluster, const SnapshotCopies& copies,
                                   HostId host, std::optional<HostId> destination) {
   SnapshotsOnHost found;
+  const std::set<std::string> copied = find_snapshots_to_copy(cluster, copies);
   for (const SnapshotCopy& copy : copies) {
     if (!copy.is_current() || copy.host->id != host || copy.holder->pooled) continue;
     for (const auto& snapshot : copy.holder->snapshots) {
@@ -120,7 +141,7 @@ SnapshotsOnHost find_snapshots_on(const ClusterState& cluster, const SnapshotCop
       const std::string* name = cluster.jobs.snapshots
                                     ? find_value(cluster.jobs.snapshots->names, snapshot.first)
                                     : &snapshot.first;
-      if (name == nullptr) continue;
+      if (name == nullptr || copied.contains(snapshot.first)) continue;
       const bool is_elsewhere = std::ranges::any_of(copies, [&](const SnapshotCopy& other) {
         return other.is_current() && other.holder->snapshots.contains(snapshot.first) &&
                (destination ? other.host->id == *destination : other.host->id != host);

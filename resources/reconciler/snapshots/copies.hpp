@@ -2,6 +2,7 @@
 // (docs/design/SNAPSHOTS.md)
 #pragma once
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -47,13 +48,19 @@ using SnapshotCopies = std::vector<SnapshotCopy>;
 
 // Returns a warning if the snapshot `id` would not survive a failover or a live migration of the
 // instance, or is no longer on its current disk. Otherwise the result is empty.
-[[nodiscard]] std::string describe_snapshot_risk(const StateIndex& index, const Instance& instance,
+[[nodiscard]] std::string describe_snapshot_risk(const ClusterState& cluster,
+                                                 const StateIndex& index, const Instance& instance,
                                                  const DiskRecord& record,
                                                  const SnapshotCopies& copies,
                                                  const std::string& id);
 
-// The names of the snapshots that an instance has in a current copy on one host. No migration and
-// no new replica takes them along.
+// Returns the IDs of the snapshots that a new replica or a live migration copies from the
+// instance's disk. A suspect snapshot is not copied, because its copy would pass for a sound one.
+[[nodiscard]] std::set<std::string> find_snapshots_to_copy(const ClusterState& cluster,
+                                                           const SnapshotCopies& copies);
+
+// The names of the snapshots that an instance has in a current copy on one host, and that no
+// migration and no new replica takes along.
 struct SnapshotsOnHost {
   std::vector<std::string> only_there, elsewhere_too;
 };

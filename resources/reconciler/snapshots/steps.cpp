@@ -126,6 +126,12 @@ bool is_needed_for_snapshots(const Context& ctx, const Subject& s, HostId host,
   return has_last_snapshot_copy(ctx.cluster, snapshot_copies_of(ctx, s), host, replica);
 }
 
+std::set<std::string> snapshots_to_copy(const Context& ctx, const Subject& s) {
+  const HostView* host = s.vm ? ctx.index.host(s.vm->host) : nullptr;
+  if (!host || !find_by(host->snapshot_holders, &SnapshotHolder::instance, s.name)) return {};
+  return find_snapshots_to_copy(ctx.cluster, snapshot_copies_of(ctx, s));
+}
+
 void delete_orphaned_snapshots(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
   if (!cluster.jobs.snapshots) return;

@@ -19,4 +19,7 @@ Decision roll_back_instance(Context& ctx, Shutdown& shutdown, const Subject& s);
 // It never makes an instance wait.
 void delete_orphaned_snapshots(Context& ctx);
 
+// Returns the IDs of the snapshots that a new copy of the VM's disk gets.
+[[nodiscard]] std::set<std::string> snapshots_to_copy(const Context& ctx, const Subject& s);
+
 }  // namespace cierzo::reconciler

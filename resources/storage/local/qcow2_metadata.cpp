@@ -110,9 +110,10 @@ void repair_leaks(const std::map<std::string, std::string>& files, const std::st
 
 }  // namespace
 
-Qcow2Metadata read_metadata_of(const std::string& path) {
-  const ProgramResult info = run_program({"qemu-img", "info", "-f", "qcow2", "--output=json", path},
-                                         qemu_img_limit, {}, {.output_max = 1 << 20});
+Qcow2Metadata read_metadata_of(const std::string& path, bool may_be_open) {
+  std::vector<std::string> command{"qemu-img", "info", "-f", "qcow2", "--output=json", path};
+  if (may_be_open) command.emplace_back("-U");
+  const ProgramResult info = run_program(command, qemu_img_limit, {}, {.output_max = 1 << 20});
   if (!info.ok) refuse("cannot read " + path + ": " + info.output);
   // Warnings may come first.
   const auto tree = nlohmann::json::parse(info.output.substr(info.output.find('{')));

@@ -16,7 +16,8 @@ struct Qcow2Metadata {
   std::map<std::string, bool> bitmaps;
   std::set<std::string> snapshots;
 };
-[[nodiscard]] Qcow2Metadata read_metadata_of(const std::string& path);
+// With `may_be_open`, a process may write to the file, and only its snapshots are reliable.
+[[nodiscard]] Qcow2Metadata read_metadata_of(const std::string& path, bool may_be_open = false);
 
 // The name of the bitmap that covers the differences from the copy of that generation.
 // (rule 25.11: dirty bitmaps)

@@ -85,8 +85,9 @@ NbdClient::NbdClient(const File& file, const TaskControl& control)
   const UniqueFd listener = listen_unix(path);
   UniqueFd connection = connect_unix(path);
   remove_file(path);
-  std::vector<std::string> words{"sh", "-c", R"(LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd -r "$@")",
+  std::vector<std::string> words{"sh", "-c", R"(LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd "$@")",
                                  "qemu-nbd"};
+  words.emplace_back(file.is_writable ? "--discard=unmap" : "-r");
   words.push_back(chain_name(read_chain(file.path), file.in_use ? R"("force-share":true)" : ""));
   if (!file.bitmap.empty()) {
     words.push_back("--bitmap=" + file.bitmap);

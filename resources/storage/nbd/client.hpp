@@ -43,13 +43,14 @@ struct NbdAddress {
 
 class NbdClient {
  public:
-  // A qcow2 file, which a qemu-nbd of this client serves read-only.
+  // A qcow2 file, which a qemu-nbd of this client serves.
   struct File {
     std::string path;
     // A process may be writing to it. What that process has not flushed, or writes from now on, may
     // be read as anything.
     bool in_use = false;
-    std::string bitmap{};  // The persistent dirty bitmap for dirty_extents().
+    std::string bitmap{};      // The persistent dirty bitmap for dirty_extents().
+    bool is_writable = false;  // Writes that are not flushed are lost when the client ends.
   };
 
   // `control` must outlive this object.

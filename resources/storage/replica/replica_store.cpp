@@ -11,6 +11,7 @@
 #include "manifests/number.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/json.hpp"
+#include "resources/model/storage/snapshot.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/os/named_lock.hpp"
@@ -50,6 +51,31 @@ std::uint64_t generation_in(const fs::path& directory) {
 
 EarlierCopy copy_in(const InstanceName& name, const ReplicaDirectory& replica) {
   return {replica.files(), name.value + "-" + read_owner(replica.owner_path()).id};
+}
+
+// Only an empty replica can get snapshots. A large disk without another replica would have a single
+// copy for too long, so it keeps its earlier copy. The leader moves that replica later.
+bool must_begin_empty(const EarlierCopy& copy, const Replicate& step) {
+  constexpr std::uint64_t quick_copy_bytes_max = 1 << 30;
+  std::uint64_t bytes = 0;
+  for (const auto& [volume, allocated] : step.layout.allocated) bytes += allocated;
+  if (step.snapshots.empty() || step.lacks_space ||
+      (step.method == SyncMethod::full && bytes > quick_copy_bytes_max))
+    return false;
+  std::set<std::string> tags;
+  (void)guarded([&] { tags = read_metadata_of(copy.files.at(""), true).snapshots; });
+  return !std::ranges::all_of(step.snapshots,
+                              [&](const auto& id) { return tags.contains(snapshot_tag(id)); });
+}
+
+void create_empty_files(const ReplicaDirectory& replica, const DiskLayout& layout,
+                        const Image& image) {
+  for (const auto& [volume, bytes] : layout.sizes) {
+    const std::string path = replica.file(volume);
+    if (!volume.empty()) make_private_directory(replica.path + "/volumes");
+    create_qcow2(path, volume.empty() ? &image : nullptr, bytes, "the replica");
+    sync_directory(fs::path(path).parent_path());
+  }
 }
 
 ReplicaMarker require_marker(const ReplicaDirectory& replica) {
@@ -356,18 +382,16 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
   const ReplicaDirectory replica = directory_for(name, step);
   make_private_directory(replica.path);
   write_owner(replica.owner_path(), name, make_owner(name, step, image));
+  create_empty_files(replica, step.layout, image);
   std::map<std::string, std::string> digests;
-  for (const auto& [volume, bytes] : step.layout.sizes) {
-    const std::string path = replica.file(volume);
-    if (!volume.empty()) make_private_directory(replica.path + "/volumes");
-    create_qcow2(path, volume.empty() ? &image : nullptr, bytes, "the replica");
-    clear_digests(digests[path] = digests_path(replica.path, volume), bytes);
-    sync_directory(fs::path(path).parent_path());
-  }
+  for (const auto& [volume, bytes] : step.layout.sizes)
+    clear_digests(digests[replica.file(volume)] = digests_path(replica.path, volume), bytes);
+  sync_directory(replica.path);
   sync_directory(root_for(step));
   sync_directory(fs::path(root_for(step)).parent_path());
-  const ReplicaMarker marker{step.resource.value, 0, step.layout.used_bytes,
-                             seed ? SyncMethod::comparison : step.method};
+  const ReplicaMarker marker{
+      step.resource.value, 0, step.layout.used_bytes,
+      seed || !step.snapshots.empty() ? SyncMethod::comparison : step.method};
   if (marker.method == SyncMethod::full) return start_server(replica, marker, image, step.address);
   if (seed) link_seeds(*seed, step.layout, image, replica);
   if (seed && step.reuses != 0 && step.lacks_space) {
@@ -378,6 +402,7 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
   auto task =
       std::make_shared<BackgroundTask>([=, this, client = step.address](TaskControl& control) {
         fill_replica_from_seeds(replica, seed ? seed->history : CopyHistory{}, control);
+        if (!seed && !step.snapshots.empty()) copy_snapshots(name, step, image, control);
         hash_disks(digests, hash_rate_, control);
         start_server(replica, marker, image, client);
       });
@@ -388,6 +413,17 @@ void ReplicaStore::create(const InstanceName& name, const Replicate& step, const
     std::erase_if(preparations_,
                   [](const auto& entry) { return entry.second.task->outcome().has_value(); });
   std::swap(preparations_[name], preparation);  // An earlier one ends after the lock is released.
+}
+
+// A disk without any replica needs one more than its snapshots do.
+void ReplicaStore::copy_snapshots(const InstanceName& name, const Replicate& step,
+                                  const Image& image, TaskControl& control) {
+  const ReplicaDirectory replica = directory_for(name, step);
+  const Outcome copied = guarded(
+      [&] { remote_snapshots.copy(step.primary, name, step.snapshots, replica.files(), control); });
+  if (copied.ok() || step.method != SyncMethod::full) return require_ok(copied);
+  control.check();
+  create_empty_files(replica, step.layout, image);
 }
 
 void ReplicaStore::start_server(const ReplicaDirectory& replica, ReplicaMarker marker,
@@ -436,6 +472,7 @@ void ReplicaStore::serve(const InstanceName& name, const Replicate& step) {
   const bool changes_class =
       copy && disks_.classes().class_of(copy->files.at("")) != step.storage_class;
   if (changes_class && (step.reuses == 0 || step.reuses_disk || step.lacks_space)) copy.reset();
+  if (copy && must_begin_empty(*copy, step)) copy.reset();
   if (copy && step.reuses_disk) {
     copy->history = {.generation = step.reuses, .has_crashed = true};
     for (const auto& file : copy->files) copy->history.volumes.insert(file.first);

@@ -18,6 +18,7 @@
 #include "resources/os/background_task.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/nbd/remote_snapshots.hpp"
 #include "resources/storage/replica/deferred_bitmaps.hpp"
 #include "resources/storage/replica/earlier_copy.hpp"
 #include "resources/storage/replica/nbd_server.hpp"
@@ -79,6 +80,7 @@ class ReplicaStore {
   [[nodiscard]] ReplicaDirectory directory_of(const InstanceName& name,
                                               std::uint64_t generation) const;
 
+  RemoteSnapshots remote_snapshots;  // The source of the snapshots of new replicas.
   DeferredBitmaps deferred_bitmaps;  // promote() and hand_over() add them.
 
  private:
@@ -104,6 +106,8 @@ class ReplicaStore {
                                 const EarlierCopy& copy);
   void create(const InstanceName& name, const Replicate& step, const Image& image,
               const std::optional<EarlierCopy>& seed);
+  void copy_snapshots(const InstanceName& name, const Replicate& step, const Image& image,
+                      TaskControl& control);
   void start_server(const ReplicaDirectory& replica, ReplicaMarker marker, const Image& image,
                     const std::string& client);
   void refuse_after_failure(const InstanceName& name);

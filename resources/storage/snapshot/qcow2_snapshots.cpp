@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "resources/model/storage/snapshot.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/os/unique_fd.hpp"
@@ -24,7 +25,7 @@ namespace {
 constexpr std::uint64_t qcow2_cluster_bits = 16, qcow2_cluster_bytes = 1 << qcow2_cluster_bits;
 constexpr std::uint64_t l2_entries = qcow2_cluster_bytes / 8;
 constexpr std::uint64_t l1_size_max = 4 << 20, snapshot_count_max = 65536;  // QEMU's limits.
-constexpr std::uint64_t not_shared_flag = 1ULL << 63;
+constexpr std::uint64_t not_shared_flag = 1ULL << 63, compressed_flag = 1ULL << 62, zero_flag = 1;
 constexpr std::size_t qcow2_header_bytes = 80, snapshot_entry_bytes = 40;
 constexpr int listing_attempts = 3;
 
@@ -44,6 +45,7 @@ std::uint64_t big_endian(const std::string& bytes, std::size_t offset, std::size
 // The present state of a file, or one of its snapshots.
 struct Qcow2State {
   std::uint64_t l1_offset = 0, l1_size = 0, disk_bytes = 0;
+  std::uint64_t position = 0;  // In the table of snapshots, to which QEMU appends.
 };
 
 class Qcow2Reader {
@@ -68,7 +70,7 @@ class Qcow2Reader {
       const std::uint64_t extra = big_endian(entry, 36, 4), name_bytes = big_endian(entry, 14, 2);
       const std::uint64_t name_at = at + snapshot_entry_bytes + extra + big_endian(entry, 12, 2);
       found[read(name_at, name_bytes)] = {big_endian(entry, 0, 8), big_endian(entry, 8, 4),
-                                          extra < 16 ? 0 : big_endian(entry, 48, 8)};
+                                          extra < 16 ? 0 : big_endian(entry, 48, 8), i};
       at = (name_at + name_bytes + 7) / 8 * 8;
     }
     if (count > 0 && read(0, qcow2_header_bytes) != header_) return std::nullopt;
@@ -85,15 +87,20 @@ class Qcow2Reader {
     return entries;
   }
 
- private:
-  // Like QEMU, it reads zeros beyond the end of the file.
+  // Like QEMU, it reads zeros beyond the end of the file. QEMU bypasses the page cache, which may
+  // therefore have older content.
   [[nodiscard]] std::string read(std::uint64_t offset, std::size_t count) const {
     std::string bytes(count, '\0');
+    if (count >= qcow2_cluster_bytes) {
+      ::posix_fadvise(file_.get(), static_cast<off_t>(offset), static_cast<off_t>(count),
+                      POSIX_FADV_DONTNEED);
+    }
     if (::pread(file_.get(), bytes.data(), count, static_cast<off_t>(offset)) < 0)
       refuse_errno(path_);
     return bytes;
   }
 
+ private:
   std::string path_;
   UniqueFd file_;
   std::string header_;
@@ -163,6 +170,58 @@ std::optional<Extents> find_changes_since(const std::string& path, const std::st
     }
   }
   return changes;
+}
+
+SnapshotBlocks read_snapshot_blocks(const std::string& path, const SnapshotRequest& request) {
+  const Qcow2Reader file(path);
+  const auto all = file.snapshots();
+  const auto find = [&](const std::string& id) {
+    if (!all || !all->contains(snapshot_tag(id)))
+      refuse("the snapshots of " + path + " have changed");
+    return all->at(snapshot_tag(id));
+  };
+  SnapshotBlocks found;
+  if (request.snapshot.empty()) {
+    for (const std::string& tag : list_snapshots(path)) {
+      if (tag.starts_with(snapshot_tag_prefix))
+        found.snapshots.push_back(tag.substr(snapshot_tag_prefix.size()));
+    }
+    std::ranges::sort(found.snapshots, {},
+                      [&](const std::string& id) { return find(id).position; });
+    found.file_bytes = allocated_size(path);
+    return found;
+  }
+  require_standard_layout(path);
+  const Qcow2State wanted = find(request.snapshot);
+  const Qcow2State base = request.base.empty() ? Qcow2State{} : find(request.base);
+  const std::uint64_t tables = std::min(std::max(wanted.l1_size, base.l1_size), l1_size_max);
+  const auto wanted_tables = file.table(wanted.l1_offset, wanted.l1_size, tables);
+  const auto base_tables = file.table(base.l1_offset, base.l1_size, tables);
+  const std::uint64_t first = request.offset / qcow2_cluster_bytes;
+  for (std::uint64_t i = first / l2_entries; i < tables; ++i) {
+    if (wanted_tables[i] == base_tables[i]) continue;
+    const auto clusters = file.table(wanted_tables[i], l2_entries, l2_entries);
+    const auto base_clusters = file.table(base_tables[i], l2_entries, l2_entries);
+    for (std::uint64_t j = i == first / l2_entries ? first % l2_entries : 0; j < l2_entries; ++j) {
+      if (clusters[j] == base_clusters[j]) continue;
+      const std::uint64_t offset = (i * l2_entries + j) * qcow2_cluster_bytes;
+      if (found.stored.size() == stored_blocks_max ||
+          found.zeroed.size() + found.unwritten.size() == listed_blocks_max) {
+        found.next = offset;
+        return found;
+      }
+      if ((clusters[j] & compressed_flag) != 0) refuse(path + " has compressed clusters");
+      if ((clusters[j] & zero_flag) != 0) {
+        found.zeroed.push_back(offset);
+      } else if (clusters[j] == 0) {
+        found.unwritten.push_back(offset);
+      } else {
+        found.stored.push_back(offset);
+        found.data += file.read(clusters[j], qcow2_cluster_bytes);
+      }
+    }
+  }
+  return found;
 }
 
 // Clusters that another snapshot keeps are counted too.

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "resources/model/storage/snapshot_transfer.hpp"
 #include "resources/storage/nbd/client.hpp"
 
 namespace cierzo {
@@ -17,6 +18,10 @@ namespace cierzo {
 // unusual layout. Precondition: no process writes to the file.
 [[nodiscard]] std::optional<Extents> find_changes_since(const std::string& path,
                                                         const std::string& snapshot);
+
+// Answers the request from the file, which may be in use. Its snapshots must not change meanwhile.
+[[nodiscard]] SnapshotBlocks read_snapshot_blocks(const std::string& path,
+                                                  const SnapshotRequest& request);
 
 // True if QEMU can delete the snapshot and give its space to the file system within about a second
 // (pitfall L22: internal snapshots). The file may be in use. Any error gives false.

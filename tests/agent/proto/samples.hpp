@@ -107,7 +107,9 @@ inline std::vector<PeerMessage> one_of_each() {
   add(BandwidthGrant{});
   add(BackupChains{});
   add(DoctorMessage{});
-  static_assert(std::variant_size_v<PeerMessage> == 25, "a new kind of message: add it above");
+  add(SnapshotRequest{});
+  add(SnapshotBlocks{});
+  static_assert(std::variant_size_v<PeerMessage> == 27, "a new kind of message: add it above");
   return all;
 }
 

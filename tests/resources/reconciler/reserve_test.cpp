@@ -278,12 +278,19 @@ TEST_F(ReplicaMove, survives_a_change_of_leader) {
   EXPECT_TRUE(moves_after(0));
 }
 
-TEST_F(ReplicaMove, leaves_no_snapshot_behind) {
+TEST_F(ReplicaMove, is_not_held_up_by_a_snapshot) {
   HostView& host = fake.host("node2");
   host.snapshot_holders.push_back({name, host.replicas.at(0).generation});
   host.snapshot_holders.back().snapshots["id"] = {};
+  EXPECT_TRUE(moves_after(30));
+}
+
+TEST_F(ReplicaMove, replaces_a_replica_that_lacks_a_snapshot) {
+  fake.forget("r2");
   EXPECT_FALSE(moves_after(30));
-  host.snapshot_holders.clear();
+  SnapshotHolder disk{name};
+  disk.snapshots["0000000a"].volumes = {""};
+  fake.host("node1").snapshot_holders.push_back(disk);
   EXPECT_TRUE(moves_after(0));
 }
 

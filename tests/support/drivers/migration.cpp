@@ -35,6 +35,17 @@ Outcome FakeMigration::prepare_incoming_migration(const StartVm& like, std::uint
   return {};
 }
 
+// Their data arrives with the VM, because only the source's driver can reach the other host.
+Outcome FakeMigration::copy_snapshots(const InstanceName& name, HostId /*from*/,
+                                      const std::set<std::string>& ids, TaskControl& /*control*/) {
+  const Call call(host_, "copy_snapshots", name.value);
+  if (call.failed()) return call.failure();
+  FakeDisks::Overlay* const disk = find_value(host_.disks_.overlays, name);
+  if (disk == nullptr) return {FailureKind::not_found, "this host does not expect " + name.value};
+  for (const std::string& id : ids) disk->snapshots[id];
+  return {};
+}
+
 Outcome FakeMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
   const Call call(host_, "disk_size", name.value);
   if (call.failed()) return call.failure();
@@ -195,6 +206,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
   if (const auto copy = host_.disks_.overlays.find(name);
       disk != nullptr && copy != host_.disks_.overlays.end()) {
     if (!storage_traits(vm.metadata.disk).replicated) copy->second.data = disk->data;
+    for (auto& [id, data] : copy->second.snapshots) data = value_or(disk->snapshots, id, data);
     copy->second.id = disk->id;
     copy->second.volumes = disk->volumes;
     copy->second.attached = disk->attached;

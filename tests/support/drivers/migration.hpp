@@ -15,6 +15,8 @@ class FakeMigration : public Migration {
 
   Outcome prepare_incoming_migration(const StartVm& like, std::uint64_t disk_bytes,
                                      std::uint64_t replica, std::string& destination) override;
+  Outcome copy_snapshots(const InstanceName& name, HostId from, const std::set<std::string>& ids,
+                         TaskControl& control) override;
   Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
   Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
                   const MigrationSockets& tunnel, const std::string& destination) override;

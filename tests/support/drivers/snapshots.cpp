@@ -56,6 +56,8 @@ std::vector<SnapshotHolder> FakeSnapshots::list(const HostPoll& /*poll*/) {
   return holders;
 }
 
+SnapshotBlocks FakeSnapshots::read(const SnapshotRequest& /*request*/) { refuse_blocking_call(); }
+
 bool FakeSnapshots::create(const SnapshotOrder& /*order*/, TaskControl& /*control*/) {
   refuse_blocking_call();
 }

@@ -21,7 +21,8 @@ class FakeSnapshots final : public SnapshotDriver {
   Outcome roll_back(const InstanceName& name, const RollBackDisk& work) override;
   std::vector<SnapshotHolder> list(const HostPoll& poll) override;
 
-  // These three throw.
+  // These four throw.
+  SnapshotBlocks read(const SnapshotRequest& request) override;
   bool create(const SnapshotOrder& order, TaskControl& control) override;
   void create_on_replica(const InstanceName& name, std::uint64_t generation, const std::string& id,
                          bool running, const std::function<void()>& await_instant) override;

@@ -39,6 +39,21 @@ class JoinedCluster(Cluster):
             self.wait_until(lambda: all(row["voter"] for row in self.status()["hosts"]), 60, "all vote")
         return self
 
+    def erase(self, host):
+        """Makes a host that is powered off a new computer, and boots it without an agent."""
+        shutil.rmtree(host.directory / "cierzo")
+        (host.directory / "cierzo/state").mkdir(parents=True)
+        host.power_on()
+        host.start_libvirtd()
+
+    def join(self, host, member):
+        """Adds a new computer to the cluster of `member`, and waits until it votes."""
+        self.install(host)
+        self.agentctl(host, "host", "join", "--no-start", self.agentctl(member, "host", "invite").strip())
+        self.start_new_agent(host)
+        self.wait_until_online()
+        self.wait_until(lambda: all(row["voter"] for row in self.status()["hosts"]), 60, "all vote")
+
     def install(self, host):
         """Does what Debian and the package do for a host. Each boot needs that again."""
         # Debian's installer writes this. libvirt looks its host up at each start, and DNS would time out.

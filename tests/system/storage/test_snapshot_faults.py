@@ -75,7 +75,7 @@ def test_a_snapshot_survives_a_failover_and_is_deleted_from_a_host_that_returns(
     assert replica.host == primary and store.compare_copies() == 2
     cluster.wait_until(lambda: old not in ids_in(replica.directory / "disk.qcow2"), 60,
                        "the deleted snapshot is gone from the replica")
-    assert places(cluster, "db", "a") == {("disk", store.primary().name)}
+    assert places(cluster, "db", "a") == {("disk", store.primary().name), ("replica", primary.name)}
 
 
 def test_a_power_cut_during_a_rollback_promotes_no_replica(cluster):
@@ -94,22 +94,19 @@ def test_a_power_cut_during_a_rollback_promotes_no_replica(cluster):
     assert store.read() == "first" and store.compare_copies() == 2
 
 
-def test_a_drain_asks_before_it_leaves_a_snapshot_behind(cluster):
+def test_a_drain_takes_the_snapshots_of_a_local_disk_along(cluster):
     store = with_snapshot(cluster, "local")
     home = store.primary()
-    assert "does not survive" in store.warnings[0]
-    assert "leaves these snapshots behind" in samples.expect_failure(
-        cluster, cluster.leader(), "host", "drain", home.name).errors
-    agentctl(cluster, "host", "drain", home.name, "--yes")
-    cluster.wait_until(lambda: places(cluster, "db", "a") == {("retained_disk", home.name)}, 30,
-                       "the disk is retained")
-    away = store.primary()
-    assert "undrain" in failure(cluster, "rollback", "db", "a", "--yes")
+    assert "does not survive the loss of that host" in store.warnings[0]
+    agentctl(cluster, "host", "drain", home.name)
     agentctl(cluster, "host", "undrain", home.name)
+    away = store.primary()
+    cluster.wait_until(lambda: places(cluster, "db", "a") == {("disk", away.name)}, 30,
+                       "the former disk is deleted")
     snapshot(cluster, "rollback", "db", "a", "--yes")
-    assert (store.read(), store.primary()) == ("first", home)
+    assert (store.read(), store.primary()) == ("first", away)
     snapshot(cluster, "rollback", "db", "undo-1", "--yes")
-    assert (store.read(), store.primary()) == ("second", away)
+    assert store.read() == "second"
 
 
 def test_a_guest_that_does_not_answer_gets_a_snapshot_without_a_freeze(cluster):

@@ -138,6 +138,15 @@ VolumePaths LibvirtSnapshots::export_disks(const ExportOrder& order, TaskControl
   return written;
 }
 
+SnapshotBlocks LibvirtSnapshots::read(const SnapshotRequest& request) {
+  const InstanceName& name = request.instance;
+  if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid disk name");
+  const VolumePaths files = disks_.files(name);
+  if (!files.contains(request.volume))
+    refuse(FailureKind::not_found, name.value + " has no volume " + request.volume);
+  return read_snapshot_blocks(files.at(request.volume), request);
+}
+
 void LibvirtSnapshots::remove_from_vm(const DomainFound& vm, const std::string& id) {
   const InstanceName& name = vm.metadata->instance;
   VolumePaths files = files_for_snapshot(disks_, name);

@@ -23,6 +23,7 @@ class LibvirtSnapshots final : public SnapshotDriver {
   void create_on_replica(const InstanceName& name, std::uint64_t generation, const std::string& id,
                          bool running, const std::function<void()>& await_instant) override;
   VolumePaths export_disks(const ExportOrder& order, TaskControl& control) override;
+  SnapshotBlocks read(const SnapshotRequest& request) override;
   Outcome remove(const InstanceName& name, const DeleteSnapshot& work) override;
   Outcome roll_back(const InstanceName& name, const RollBackDisk& work) override;
   std::vector<SnapshotHolder> list(const HostPoll& poll) override;

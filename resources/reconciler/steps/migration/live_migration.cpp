@@ -8,6 +8,7 @@
 #include "resources/model/network/unreachable_hosts.hpp"
 #include "resources/reconciler/replication/failover.hpp"
 #include "resources/reconciler/replication/reboot.hpp"
+#include "resources/reconciler/snapshots/steps.hpp"
 #include "resources/reconciler/steps/migration/degraded_hosts.hpp"
 #include "resources/reconciler/steps/migration/evacuation.hpp"
 #include "resources/reconciler/steps/migration/network_faults.hpp"
@@ -393,6 +394,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     MigrateVm work{with_sizes_of(s.instance, vm.spec), vm.incarnation, to.id, to.name};
     if (const RecordedReplica* replica = replica_on(ctx_.disk_record(s).replication, to.id))
       work.replica = replica->generation;
+    if (!storage_traits(vm.disk).replicated) work.snapshots = snapshots_to_copy(ctx_, s);
     work.evacuates = !evacuation_reason(ctx_, s, vm).empty() || vm_leaves_degraded_host(ctx_, s);
     decision = ctx_.emit(s.name, vm.host, std::move(work), reason);
     if (!decision.acts() && ctx_.plan.blocked.back().reason.code == ReasonCode::maintenance) {
