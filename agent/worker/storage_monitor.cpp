@@ -155,6 +155,15 @@ void StorageMonitor::set_retention_period(Duration period) {
 void StorageMonitor::confirm_period(std::vector<std::string> expendable) {
   if (!awaits_period_) return;  // The leader lists the disks only when it is asked.
   expendable_ = std::move(expendable);
+  // The command that ends the need for a disk does not name it, so it gets a whole period then.
+  const std::set<std::string> withheld_before = std::exchange(withheld_, {});
+  for (const RetainedDisk& disk : retained_) {
+    if (!std::ranges::binary_search(expendable_, disk.id)) {
+      if (expired_.contains(disk.id)) withheld_.insert(disk.id);
+    } else if (withheld_before.contains(disk.id)) {
+      timers_.restart(disk);
+    }
+  }
   period_trusted_until_ = executor_.now() + period_trusted_for;
   awaits_period_ = false;
   trigger_.poll_soon();
@@ -182,9 +191,11 @@ void StorageMonitor::update(const DiskInventory& disks) {
   has_listed_disks_ = true;
   deleted_ = std::move(still_listed);
   const bool may_expire = period_trusted_until_ && executor_.now() < *period_trusted_until_;
-  const bool awaits = !may_expire && std::ranges::any_of(retained_, [&](const RetainedDisk& disk) {
-    return disk.expires_at <= disks.wall_time;
-  });
+  expired_.clear();
+  for (const RetainedDisk& disk : retained_) {
+    if (disk.expires_at <= disks.wall_time) expired_.insert(disk.id);
+  }
+  const bool awaits = !may_expire && !expired_.empty();
   if (std::exchange(awaits_period_, awaits) != awaits) trigger_.report_soon();
   // A poll that lists a deleted disk has also measured the free space before the deletion.
   for (const auto& [name, usage] : disks.classes) {
@@ -200,7 +211,9 @@ void StorageMonitor::evict(const DiskInventory& disks, const std::string& storag
   std::erase_if(candidates,
                 [&](const RetainedDisk& disk) { return disk.storage_class != storage_class; });
   const bool has_own = std::ranges::count(candidates, false, &RetainedDisk::pooled) > 0;
-  std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
+  std::erase_if(candidates, [&](const RetainedDisk& disk) {
+    return retry_at_.contains(disk.id) || withheld_.contains(disk.id);
+  });
   for (RetainedDisk& disk : candidates) {
     if (!may_expire || !std::ranges::binary_search(expendable_, disk.id))
       disk.expires_at = std::numeric_limits<std::int64_t>::max();

@@ -50,6 +50,11 @@ bool awaits_first_use(const RetainedDisk& disk) {
          disk.last == Incarnation{};
 }
 
+// An RBD disk that is restored and retained again has the same ID.
+std::string timer_key(const RetainedDisk& disk) {
+  return disk.id + "@" + std::to_string(disk.retained_at);
+}
+
 }  // namespace
 
 std::uint64_t spare_bytes(const std::vector<RetainedDisk>& disks,
@@ -82,8 +87,7 @@ void RetentionTimers::update(std::vector<RetainedDisk>& disks, bool is_complete,
   }
   std::set<std::string> listed;
   for (RetainedDisk& disk : disks) {
-    // An RBD disk that is restored and retained again has the same ID.
-    const std::string key = *listed.insert(disk.id + "@" + std::to_string(disk.retained_at)).first;
+    const std::string key = *listed.insert(timer_key(disk)).first;
     Timer& timer = timers_.try_emplace(key, Timer{now}).first->second;
     constexpr std::int64_t week = 7 * 24 * 60 * 60;
     const std::int64_t kept = awaits_first_use(disk) ? std::max(period, week) : period;
@@ -96,6 +100,8 @@ void RetentionTimers::update(std::vector<RetainedDisk>& disks, bool is_complete,
   if (is_complete)
     std::erase_if(timers_, [&](auto& entry) { return !listed.contains(entry.first); });
 }
+
+void RetentionTimers::restart(const RetainedDisk& disk) { timers_.erase(timer_key(disk)); }
 
 std::optional<RetentionAges> RetentionTimers::take_ages_to_store(Time now) {
   const Duration every = std::min<Duration>(period_ / 20, std::chrono::minutes(10));

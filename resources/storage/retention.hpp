@@ -35,6 +35,8 @@ class RetentionTimers {
   void set_period(Duration period) { period_ = period; }
   // Makes the next update() start all ages at zero, and have the stored ones overwritten.
   void discard_stored_ages() { discards_stored_ = true; }
+  // Makes the next update() start the age of this disk at zero.
+  void restart(const RetainedDisk& disk);
 
   // Sets `expires_at` of all disks, on the clock of `wall_seconds`. The first call takes over the
   // ages in `stored`. Unless the list `is_complete`, the timers of the

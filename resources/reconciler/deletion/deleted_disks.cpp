@@ -262,6 +262,7 @@ UndeletePlan plan_undelete(const ClusterState& cluster, const Deletion& deletion
     record.local = !storage.survives_host_loss;
     record.storage = former.storage;
     record.last_rewind = former.last_rewind;
+    record.left_behind = former.left_behind;
     if (silent) {
       const bool is_repeated = !former.undeleted.empty();
       record.undeleted = is_repeated ? former.undeleted : unknown_disk_id;

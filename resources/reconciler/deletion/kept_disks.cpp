@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/join.hpp"
+#include "resources/reconciler/deletion/deleted_disks.hpp"
 #include "resources/reconciler/snapshots/copies.hpp"
 #include "resources/storage/records.hpp"
 
@@ -70,7 +71,8 @@ std::map<std::string, KeptDisk> find_kept_disks(const ClusterState& cluster) {
   const DiskRecords records(cluster, index);
   for (const DesiredResource* desired : cluster.declared()) {
     if (desired->resource->ensure == Ensure::absent) continue;
-    for (const Instance& instance : desired->instances) {
+    for (const Instance* declared : desired->instances_and_surplus()) {
+      const Instance& instance = *declared;
       const auto disks = retained.find(instance.name);
       if (disks == retained.end()) continue;
       const DiskRecord& record = records.of(instance);
@@ -98,7 +100,11 @@ std::vector<std::string> list_expendable_disks(const ClusterState& cluster, Host
   if (view == nullptr) return ids;
   const auto kept = find_kept_disks(cluster);
   for (const RetainedDisk& disk : view->retained) {
-    if (!kept.contains(disk.id)) ids.push_back(disk.id);
+    // The disk may belong to a resource that this leader cannot read, or that a recovery has lost.
+    const bool is_unknown =
+        disk.stateful && (!cluster.unreadable.empty() ||
+                          (cluster.recovered && !was_declared(cluster, disk.instance, {})));
+    if (!kept.contains(disk.id) && !is_unknown) ids.push_back(disk.id);
   }
   std::ranges::sort(ids);
   return ids;
