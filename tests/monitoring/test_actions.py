@@ -310,7 +310,7 @@ def test_a_deleted_resource_is_undeleted(page, cluster):
 def test_a_deletion_shows_its_dry_run(page, cluster):
     page.go("resource/farm")
     page.begin("delete")
-    page.shows("dialog", "permanently deleted")
+    page.shows("dialog", "disks are retained")
     assert samples.resource(cluster, "farm")["ensure"] == "running"
     page.screenshot("delete")
     page.confirm("farm")

@@ -147,19 +147,13 @@ Verdict decide_undelete(const ResourceName& name, const UndeleteRequest& request
 
 }  // namespace
 
-std::optional<election::CatalogChange> record_deletion(const DesiredResource& stored,
-                                                       const DeletionOrder& order,
-                                                       const ClusterState& cluster,
-                                                       const election::Catalog& catalog,
-                                                       ChangeRow& row) {
+std::vector<election::CatalogChange> record_deletion(const DesiredResource& stored,
+                                                     const DeletionOrder& order,
+                                                     const ClusterState& cluster,
+                                                     const election::Catalog& catalog,
+                                                     ChangeRow& row) {
   const Resource& resource = *stored.resource;
-  if (resource.ensure == Ensure::absent || resource.purge || resource.temporary)
-    return std::nullopt;
-  // A pipeline that declares and deletes stateless VMs all day must not fill the catalog.
-  constexpr std::size_t stateless_deletions_max = 3;
-  if (!has_data_to_undelete(stored) &&
-      find_deletions(cluster, resource.name).size() >= stateless_deletions_max)
-    return std::nullopt;
+  if (resource.ensure == Ensure::absent || resource.purge || resource.temporary) return {};
   // The revisions of a name go on across its deletions, so an old command finds no later deletion.
   Deletion deletion{resource, resource.revision + 1, order.user, order.now, order.upcoming};
   for (const Deletion* earlier : find_deletions(cluster, resource.name))
@@ -178,7 +172,14 @@ std::optional<election::CatalogChange> record_deletion(const DesiredResource& st
     if (const std::string* value = find_value(catalog.entries, key)) deletion.entries[key] = *value;
   }
   row.set_undo(undelete_command(deletion));
-  return election::CatalogChange{deletion_key(deletion), encode_record(deletion)};
+  std::vector<election::CatalogChange> changes{{deletion_key(deletion), encode_record(deletion)}};
+  // A pipeline that declares and deletes stateless VMs all day must not fill the catalog.
+  constexpr std::size_t stateless_deletions_max = 3;
+  std::vector<const Deletion*> stateless = find_deletions(cluster, resource.name);
+  std::erase_if(stateless, [](const Deletion* earlier) { return !earlier->disk_records.empty(); });
+  if (stateless.size() >= stateless_deletions_max)
+    changes.push_back({deletion_key(*stateless.front()), std::nullopt});
+  return changes;
 }
 
 ReturningVolumes find_returning_volumes(const DesiredResource& before, const DesiredResource& after,

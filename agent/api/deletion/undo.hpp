@@ -17,11 +17,13 @@ struct DeletionOrder {
   Incarnation upcoming;  // Above the incarnation of every existing VM.
 };
 
-// Returns the change that records the deletion of `stored`, and sets the command that undoes it in
+// Returns the changes that record the deletion of `stored`, and sets the command that undoes it in
 // `row`. Returns none if there is nothing to undo.
-[[nodiscard]] std::optional<election::CatalogChange> record_deletion(
-    const DesiredResource& stored, const DeletionOrder& order, const ClusterState& cluster,
-    const election::Catalog& catalog, ChangeRow& row);
+[[nodiscard]] std::vector<election::CatalogChange> record_deletion(const DesiredResource& stored,
+                                                                   const DeletionOrder& order,
+                                                                   const ClusterState& cluster,
+                                                                   const election::Catalog& catalog,
+                                                                   ChangeRow& row);
 
 struct ReturningVolumes {
   std::vector<DiskRecord> records{};  // The disk records that restore the retained volumes.

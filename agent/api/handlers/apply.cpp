@@ -362,8 +362,8 @@ struct Admission {
       data_refusal = data.review(*before, deletes ? nullptr : &after, identity, row);
       if (deletes) {
         if (!data_refusal) data_refusal = refuse_deletion_without_undo(cluster, *before);
-        if (auto record = record_deletion(*before, {user, now, upcoming}, cluster, catalog, row))
-          undo_changes.push_back(std::move(*record));
+        undo_changes.append_range(
+            record_deletion(*before, {user, now, upcoming}, cluster, catalog, row));
       } else if (const std::uint32_t* revision = find_value(requested.rollback, row.name())) {
         const ReturningVolumes volumes =
             find_returning_volumes(*before, after, *revision, cluster, catalog);

@@ -111,8 +111,7 @@ std::optional<ApiResponse> review_deletion(const Call& call, Leader& leader,
   if (auto refusal = data.review(stored, nullptr, call.request.identity, row)) return refusal;
   if (call.target.purge) return std::nullopt;
   if (auto refusal = refuse_deletion_without_undo(cluster, stored)) return refusal;
-  if (auto record = record_deletion(stored, order, cluster, call.cluster.committed(), row))
-    changes.push_back(std::move(*record));
+  changes.append_range(record_deletion(stored, order, cluster, call.cluster.committed(), row));
   return std::nullopt;
 }
 

@@ -145,7 +145,7 @@ std::vector<Option> declare_undelete(DeleteOptions& options) {
 const Registration undelete_subcommand({.name = "undelete",
                                         .summary = "Bring a deleted resource back with its data",
                                         .description = R"(
-Declares the resource as it was, with its secrets, its stateful disks and their
+Declares the resource as it was, with its secrets, its disks and their
 snapshots. `agentctl disk list` shows the deleted resources, and when their
 disks expire.
 )",

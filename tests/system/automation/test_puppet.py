@@ -193,7 +193,7 @@ def test_a_stop_manifest_needs_no_roles_and_a_confirmed_deletion_is_repeatable(c
     with_roles = re.sub(r"  vm_domain .*\n", "", TORQUE).replace("running", "stopped")
     assert "also removes the stored vm_domain" in tools.apply(with_roles, UNCHANGED, "--noop")
     absent = "torque { 'mytorque': ensure => absent, delete_disks => true }"
-    assert "stopped and deleted; stateful disks are retained" in tools.apply(absent, UNCHANGED, "--noop")
+    assert "stopped and deleted; disks are retained" in tools.apply(absent, UNCHANGED, "--noop")
     assert tools.revisions("mytorque") == ["stopped", "scaled", "created"]
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda host: tools.apply(absent, (CHANGED, UNCHANGED), host=host),

@@ -92,9 +92,9 @@ def test_a_second_stop_succeeds_at_once_and_does_nothing(cluster):
         assert len(watch.runs) == len(before), "no VM may be started"
 
 
-def test_delete_removes_the_disks_and_nothing_else(cluster, foreign):
+def test_a_purge_removes_the_disks_and_nothing_else(cluster, foreign):
     for name in ("wide", "grim"):
-        cluster.agentctl(cluster.host(1), "delete", "--yes", name, seconds=60)
+        cluster.agentctl(cluster.host(1), "delete", "--yes", "--purge", name, seconds=60)
         wait_until_deleted(cluster, name)
     remaining = {file.name for host in cluster.hosts for directory in ("disks", "console")
                  for file in pathlib.Path(host.directory, "cierzo/state", directory).iterdir()}

@@ -190,12 +190,13 @@ def test_start_restores_the_web_site_with_its_disks(web):
     assert disks()[host] == before[host], "the database must keep its disk"
 
 
-def test_delete_removes_the_resource_and_its_stateless_disks(web):
+def test_delete_removes_the_resource_and_retains_its_disks(web):
     retained = {file for host in web.hosts for file in retained_files(host)}
     web.agentctl(web.host(2), "delete", "--yes", "myweb", seconds=120)
     assert web.status()["resources"] == []
     assert qemu_pids() == {}
     assert not [file for host in web.hosts for file in state_files(host)]
     now = {file for host in web.hosts for file in retained_files(host)}
-    assert all("myweb-database-1" in str(file) for file in now - retained)
+    for role in ("database", "server", "balancer"):
+        assert any(f"myweb-{role}-" in str(file) for file in now - retained)
     assert now > retained, "delete must keep retained disks"
