@@ -5,6 +5,7 @@ import {ApiError, get, path, post} from "../lib/api.js";
 import {choice, field_row, input, more_fields} from "../lib/widgets.js";
 import {find_vm} from "../live/store.js";
 import {iso_names} from "./images.js";
+import {consent_to} from "./resources.js";
 import {deferral_field} from "./restarts.js";
 
 export const load_settings = async (resource) =>
@@ -49,9 +50,8 @@ function change(settings, {
 }) {
   const {resource, role, revision} = settings;
   const send = (target) => ({defer_restart, ...values}, plan) => {
-    const confirm = plan?.changes.some((row) => row.removes_disks) ?? false;
     const query = new URLSearchParams(
-      {planned: revision, allow_restart: true, new_disks, defer_restart, confirm});
+      {planned: revision, allow_restart: true, new_disks, defer_restart, ...consent_to(plan)});
     return post(`${target}?${query}`, {role, ...body(values)}).catch((error) => {
       for (const row of error.body.diagnostics ?? []) row.field = field_of(row.field);
       throw error;

@@ -12,6 +12,11 @@ export const apply_options = () =>
 // name.
 export const with_restarts = (options) => ({...options, allow_restart: true});
 
+// Returns the parameter that confirms the loss of data which the user has seen in the plan. Other
+// requests omit it, because a leader of the previous release refuses it.
+export const consent_to = (plan) =>
+  (plan?.changes?.some((row) => row.removes_disks) ? {confirm: true} : {});
+
 export const resource_actions = {
   show_resource: {label: "Details", role: "reader", href: (name) => href("resource", name)},
   new_vm: {label: "New VM", href: () => href("new-vm")},
@@ -50,19 +55,19 @@ export const resource_actions = {
       const changed = (values) =>
         Object.fromEntries(scale.filter(({role, desired}) => values["role " + role] !== desired)
                              .map(({role}) => [role, values["role " + role]]));
-      const send = (values, dry_run) =>
-        post(path`v1/resources/${name}/scale`, {roles: changed(values), dry_run, confirm: true});
+      const send = (values, options) =>
+        post(path`v1/resources/${name}/scale`, {roles: changed(values), ...options});
       return {
         fields: scale.map(
           ({role, desired, address_count}) =>
             input("role " + role, `Instances of ${role} (at most ${address_count})`,
                   {type: "number", min: 0, max: address_count, value: desired, required: true})),
         preview: async (values) =>
-          (Object.keys(changed(values)).length ? send(values, true)
+          (Object.keys(changed(values)).length ? send(values, {dry_run: true})
                                                : {message: "Change a number to see the effects."}),
         name: (_, values) =>
           scale.some(({role, desired}) => values["role " + role] < desired) && name,
-        run: (values) => send(values, false),
+        run: (values, plan) => send(values, consent_to(plan)),
       };
     }
   },

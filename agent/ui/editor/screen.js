@@ -3,7 +3,7 @@ import {open_dialog} from "../actions/dialog.js";
 import {rehearsal_form} from "../actions/drills.js";
 import {is_uncertain, show_uncertain} from "../actions/form.js";
 import {show_answer} from "../actions/reports.js";
-import {apply_options, with_restarts} from "../actions/resources.js";
+import {apply_options, consent_to, with_restarts} from "../actions/resources.js";
 import {
   count_restarts,
   deferral_field,
@@ -135,9 +135,9 @@ function mount_editor(element, name, draft, mount_code) {
     const report = () => [conflict && warnings([conflict]), show_answer(view)];
     const run = async () => {
       apply.disabled = true;
-      const consent = path`planned=${change.before}&confirm=${Boolean(change.removes_disks)}&`;
+      const consent = new URLSearchParams({planned: change.before, ...consent_to(view)});
       const answer =
-        await request("PUT", path`v1/manifests/${change.name}?` + consent + query, body);
+        await request("PUT", path`v1/manifests/${change.name}?` + `${consent}&${query}`, body);
       if (mine !== round) return answer;  // The user has typed on.
       drafts.delete(name);
       expect_resource(change.name);
