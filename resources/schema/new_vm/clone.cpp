@@ -45,7 +45,13 @@ void forget_origin(Resource& copy) {
   copy.revision = 0;
   copy.temporary = false;
   copy.imported_from.clear();
-  for (auto& [name, role] : copy.roles) role.renamed_from = {};
+  for (auto& [name, role] : copy.roles) {
+    role.renamed_from = {};
+    // The copy counts as new, and a new role with a standby must say whether it is stateless.
+    const bool has_standby = copy.standby || role.overrides.values.standby;
+    if (copy.type == "generic" && has_standby && !role.autoscale && !role.overflows())
+      role.stateful = role.stateful.value_or(false);
+  }
 }
 
 }  // namespace cierzo
