@@ -51,9 +51,12 @@ class DataProblems {
       problem.set_key("unreplicated-role/" + name);
       problem.set_title(name + " cannot fail over");
       problem.set_text("its disks have no replica, because it was declared with a single host");
-      problem.set_hint("it gets replicas at its next restart: agentctl restart " +
-                       role.instances.front().value + ". To do without, run: agentctl set " +
-                       row.name() + " " + role.role.value + ".disk_mode=local");
+      const std::string set = "agentctl set " + row.name() + " " + role.role.value + ".disk_mode=";
+      problem.set_hint(
+          (role.instances.size() == 1
+               ? "it gets replicas at its next restart: agentctl restart " + role.instances[0].value
+               : "to restart its VMs in turn with replicas, run: " + set + "replicated") +
+          ". To do without, run: " + set + "local");
     }
   }
 

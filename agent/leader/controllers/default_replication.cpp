@@ -1,6 +1,6 @@
 // Replicates the disks that are local only because the cluster had one host when they were
 // declared. The change needs a new VM, and an outdated VM cannot be live-migrated. It is therefore
-// made only while a VM of the role is being stopped or restarted anyway.
+// made only while all VMs of the role are being stopped or restarted anyway.
 #include "agent/cluster/revisions.hpp"
 #include "agent/leader/controllers/controllers.hpp"
 #include "agent/leader/leader.hpp"
@@ -40,7 +40,7 @@ class DefaultReplicationController final : public Controller {
                cluster.find_request(name, InstanceRequest::Kind::restart) != nullptr;
       };
       for (const UnreplicatedRole& role : find_unreplicated_roles(desired, cluster)) {
-        if (std::ranges::any_of(role.instances, gets_new_vm))
+        if (std::ranges::all_of(role.instances, gets_new_vm))
           return replicate(cluster, desired, role.role);
       }
     }
