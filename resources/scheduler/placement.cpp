@@ -605,7 +605,12 @@ std::uint64_t CapacityLedger::data_to_migrate(const Instance& instance, HostId h
   std::uint64_t all = 0, arrived = 0;
   for (const Observed* seen : index_.observed(instance.name)) {
     if (seen->presence != Presence::present) continue;
-    const std::uint64_t bytes = thin_data_bytes(instance, seen->primary.layout);
+    std::uint64_t bytes = thin_data_bytes(instance, seen->primary.layout);
+    // The snapshots of a migrated disk share no blocks with it.
+    if (const HostView* on = index_.host(seen->host);
+        on && !storage_traits(seen->disk).replicated &&
+        find_by(on->snapshot_holders, &SnapshotHolder::instance, instance.name))
+      bytes += seen->primary.layout.used_bytes;
     if (seen->host == host) arrived = bytes;
     if (seen->arrival == Arrival::no) all = std::max(all, bytes);
   }

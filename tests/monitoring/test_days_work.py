@@ -105,7 +105,7 @@ def take_a_snapshot_and_a_backup(page):
     page.begin("take_snapshot", name="morning")
     page.confirm()
     page.shows("[aria-label=Snapshots]", "morning", "available")
-    page.shows("#job-bar .warn", "does not survive a failover")
+    page.shows("#job-bar .warn", "does not survive the loss of that host")
     page.click("#job-bar .warn button")
     page.tab("Backups")
     page.begin("back_up")
@@ -130,7 +130,7 @@ def drain_a_host(page):
     vm = vm_on_another_host(page, "server")
     page.go(f"host/{vm['host']}")
     page.begin("drain")
-    page.shows("dialog", f"{vm['name']}: live migration to", "leaves these snapshots behind")
+    page.shows("dialog", f"{vm['name']}: live migration to")
     page.screenshot("drain")
     page.confirm(vm["host"])
     page.shows("#facts", "drained", seconds=SECONDS)
@@ -165,7 +165,7 @@ def restore_the_backup(page):
 
 def watch_a_power_cut_heal(page):
     samples.wait_for_state(page.cluster, "myweb", "running")
-    # A new replica lacks the snapshot, and the page would rightly not call the cluster healthy.
+    # The disk of a stateless VM would be kept for the snapshot, which becomes a problem.
     page.cluster.agentctl(page.host, "snapshot", "delete", "myweb", "morning", "--yes")
     vm = vm_on_another_host(page)
     victim = page.cluster.host(vm["host"])

@@ -133,7 +133,16 @@ std::set<std::string> find_snapshots_to_copy(const ClusterState& cluster,
 SnapshotsOnHost find_snapshots_on(const ClusterState& cluster, const SnapshotCopies& copies,
                                   HostId host, std::optional<HostId> destination) {
   SnapshotsOnHost found;
-  const std::set<std::string> copied = find_snapshots_to_copy(cluster, copies);
+  std::set<std::string> copied = find_snapshots_to_copy(cluster, copies);
+  // The VM may migrate onto a replica, whose snapshots the later replicas then get.
+  std::erase_if(copied, [&](const std::string& id) {
+    const auto has_it = [&](const SnapshotCopy& copy) {
+      return copy.place == CopyPlace::replica && copy.has(id);
+    };
+    const DiskRecord record = value_or(cluster.disk_records, copies.front().holder->instance);
+    return std::ranges::count_if(copies, has_it) <
+           std::ranges::count(record.replication.replicas, true, &RecordedReplica::in_sync);
+  });
   for (const SnapshotCopy& copy : copies) {
     if (!copy.is_current() || copy.host->id != host || copy.holder->pooled) continue;
     for (const auto& snapshot : copy.holder->snapshots) {

@@ -10,16 +10,16 @@ from harness.restores import agentctl
 RAW = "/dev/$(grep -lx 32768 /sys/block/*/size | cut -d/ -f4)"
 
 
-def test_a_snapshot_whose_volume_expires_is_a_problem_and_never_restores_an_empty_one():
+def test_a_snapshot_whose_volume_is_retained_is_a_problem_and_never_restores_an_empty_one():
     with JoinedCluster(1, policy={"retention.period": "1d"}) as cluster:
         store = Store(cluster.add_mini_image().form(), table="/data/table").apply("10.77.8.1", volumes=None)
         agentctl(cluster, "snapshot", "create", "db", "old")
         store.apply("10.77.8.1")
         agentctl(cluster, "snapshot", "rollback", "db", "old", "--yes")
-        cluster.wait_until(lambda: "undo-1 of db-vm-1 is about to be lost" in agentctl(cluster, "status"), 30,
+        cluster.wait_until(lambda: "the last copy of snapshot undo-1" in agentctl(cluster, "status"), 30,
                            "the status has the problem")
         agentctl(cluster, "disk", "purge", store.name, "--yes")
-        cluster.wait_until(lambda: "about to be lost" not in agentctl(cluster, "status"), 30, "the volume is gone")
+        cluster.wait_until(lambda: "the last copy" not in agentctl(cluster, "status"), 30, "the volume is gone")
         assert "store was replaced" in snapshots.failure(cluster, "rollback", "db", "undo-1", "--yes")
 
 
