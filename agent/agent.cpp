@@ -180,9 +180,11 @@ void Agent::start() {
   shared_.tokens = api_tokens(node_.local_view());  // Until a leader sends them.
   shared_.login_epoch = value_or(node_.local_view().entries, login_epoch_key);
   shared_.notify_targets = notifier_.stored_targets();
-  shared_.settings =
-      decode_shared_state(value_or(deps_.store.loaded().notes, settings_note)).settings;
-  if (!shared_.tokens.empty() || !shared_.notify_targets.empty() || !shared_.settings.empty())
+  SharedState noted = decode_shared_state(value_or(deps_.store.loaded().notes, settings_note));
+  shared_.settings = std::move(noted.settings);
+  shared_.instances = std::move(noted.instances);
+  if (!shared_.tokens.empty() || !shared_.notify_targets.empty() || !shared_.settings.empty() ||
+      !shared_.instances.empty())
     worker_.set_shared_digest("unconfirmed");
   use_shared_state();
   // The disks may be those of a former cluster, whose longer period has yet to be imported.
@@ -350,10 +352,11 @@ void Agent::take_shared_state(const std::string& text) {
   if (deps_.logins && shared_.login_epoch != before.login_epoch) deps_.logins->sessions.end_all();
   worker_.set_shared_digest(shared_state_digest(text));
   use_shared_state();
-  if (shared_.settings != before.settings) {
-    // The next run watches the disks before there is a leader.
+  if (shared_.settings != before.settings || shared_.instances != before.instances) {
+    // The next run watches the disks and filters packets before there is a leader.
     Batch batch;
-    batch.notes[settings_note] = encode_shared_state({.settings = shared_.settings});
+    batch.notes[settings_note] =
+        encode_shared_state({.settings = shared_.settings, .instances = shared_.instances});
     deps_.store.commit(std::move(batch), [] {});
   }
   if (shared_.networks == networks_record_ || !decode_networks(shared_.networks)) return;

@@ -33,6 +33,35 @@ ApiToken token_of_record(const api::TokenRecord& record) {
           record.created_by()};
 }
 
+void add_instance(api::SharedState& message, const InstanceName& name,
+                  const InstanceAddresses& declared) {
+  api::SharedState::Instance& instance = *message.add_instances();
+  instance.set_name(name.value);
+  api::append(*instance.mutable_allowed_addresses(), declared.allowed);
+  for (const Interface& interface : declared.interfaces) {
+    api::SharedState::Port& port = *instance.add_ports();
+    port.set_network(interface.network);
+    port.set_uses_dhcp(interface.addressing == Addressing::dhcp);
+    api::append(*port.mutable_addresses(), interface.addresses);
+    port.set_mac(interface.mac);
+    port.set_vlan(interface.vlan);
+  }
+}
+
+InstanceAddresses addresses_of_record(const api::SharedState::Instance& instance) {
+  InstanceAddresses declared{.allowed = {std::from_range, instance.allowed_addresses()}};
+  for (const api::SharedState::Port& port : instance.ports()) {
+    declared.interfaces.push_back({port.network(),
+                                   port.uses_dhcp()           ? Addressing::dhcp
+                                   : port.addresses().empty() ? Addressing::unmanaged
+                                                              : Addressing::fixed,
+                                   {std::from_range, port.addresses()},
+                                   port.mac(),
+                                   port.vlan()});
+  }
+  return declared;
+}
+
 }  // namespace
 
 std::string encode_api_token(const ApiToken& token) {
@@ -69,6 +98,7 @@ std::string encode_shared_state(const SharedState& state) {
     row.set_key(key);
     row.set_value(value);
   }
+  for (const auto& [name, declared] : state.instances) add_instance(message, name, declared);
   return message.SerializeAsString();
 }
 
@@ -84,6 +114,8 @@ SharedState decode_shared_state(const std::string& text) {
   state.networks = message.networks();
   state.login_epoch = message.login_epoch();
   for (const api::SettingRow& row : message.settings()) state.settings[row.key()] = row.value();
+  for (const api::SharedState::Instance& instance : message.instances())
+    state.instances[{instance.name()}] = addresses_of_record(instance);
   return state;
 }
 
@@ -92,7 +124,7 @@ std::string shared_state_digest(const std::string& text) {
 }
 
 ProtectedHosts protected_hosts(const election::Members& members, const SharedState& state) {
-  ProtectedHosts cluster;
+  ProtectedHosts cluster{.instances = state.instances};
   for (const election::Member& member : members.all()) {
     HostAddresses& host = cluster.hosts[member.id];
     for (const std::string& address : member.addresses()) {

@@ -1,7 +1,7 @@
 // SharedState is the data that every host needs, although only voters have the catalog: the
-// addresses of all hosts (for the packet filter), the guest networks, the API tokens, the
-// notification targets and the cluster's settings. The leader sends it with each ReportRequest, and
-// repeats the request until the host's report confirms the digest. Pure.
+// addresses of all hosts and instances (for the packet filter), the guest networks, the API tokens,
+// the notification targets and the cluster's settings. The leader sends it with each ReportRequest,
+// and repeats the request until the host's report confirms the digest. Pure.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -55,6 +55,7 @@ struct SharedState {
   std::string networks{};  // The encoded guest networks (networks.hpp); may be empty.
   std::string login_epoch{};
   PolicyTexts settings{};
+  DeclaredAddresses instances{};  // addresses_to_protect()
   bool operator==(const SharedState&) const = default;
 };
 

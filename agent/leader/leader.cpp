@@ -19,6 +19,7 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
 #include "resources/reconciler/deletion/kept_disks.hpp"
+#include "resources/filter/unpinned_ports.hpp"
 
 namespace cierzo {
 namespace {
@@ -61,6 +62,15 @@ std::vector<std::string> originals_to_hold(const Desired& desired,
       uuids.insert(resource.imported_from);
   }
   return {uuids.begin(), uuids.end()};
+}
+
+std::vector<const Instance*> declared_instances(const Desired& desired) {
+  std::vector<const Instance*> all;
+  for (const auto& [name, resource] : desired.resources())
+    all.append_range(resource.instances_and_surplus());
+  for (const auto& [name, quarantined] : desired.quarantined())
+    all.append_range(quarantined.desired.instances_and_surplus());
+  return all;
 }
 
 }  // namespace
@@ -245,7 +255,8 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
                      notify_target_records(catalog),
                      value_or(catalog.entries, networks_key),
                      value_or(catalog.entries, login_epoch_key),
-                     stored_settings(catalog)};
+                     stored_settings(catalog),
+                     addresses_to_protect(declared_instances(desired_))};
   if (shared != shared_) {
     shared_ = std::move(shared);
     policy_ = read_policy(shared_.settings, config_.policy_defaults);

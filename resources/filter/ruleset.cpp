@@ -78,6 +78,37 @@ constexpr std::string_view pinned_rules = R"(  chain from_{port} {{
   }}
 )";
 
+// ARP and neighbor discovery claim an address, so even a router may not send them with that of
+// another instance. A neighbor solicitation from `::` would make the owner give its address up.
+constexpr std::string_view unpinned_rules = R"(  chain from_{port} {{
+    ether saddr != {{ {macs} }} jump macs_{link}
+    meta protocol arp goto source_{port}
+    meta protocol ip6 icmpv6 type nd-neighbor-advert jump target_{port}
+    meta protocol ip6 ip6 saddr :: icmpv6 type nd-neighbor-solicit goto target_{port}
+    meta protocol ip6 icmpv6 type 133-137 goto source_{port}
+{forwarded}    goto source_{port}
+  }}
+  chain source_{port} {{
+{sources}    goto sources_{link}
+  }}
+  chain target_{port} {{
+{targets}    goto targets_{link}
+  }}
+)";
+
+constexpr std::string_view link_rules = R"(  chain macs_{link} {{
+    ether saddr {{ {macs} }} goto rejected
+  }}
+  chain sources_{link} {{
+    meta protocol arp arp saddr ip {{ {v4} }} goto rejected
+    meta protocol ip ip saddr {{ {v4} }} goto rejected
+    meta protocol ip6 ip6 saddr {{ {v6} }} goto rejected
+  }}
+  chain targets_{link} {{
+    @th,64,128 {{ {targets} }} goto rejected
+  }}
+)";
+
 // A host ignores a VLAN tag with the ID 0. Each rule therefore begins with `meta protocol`, because
 // nft would add `ether type`. A second tag would hide the rest of a frame from the rules. A switch
 // may shut its port down when it receives STP. Frames for such link-local groups skip `prerouting`
@@ -224,31 +255,70 @@ std::string seat_chains(const std::string& port, const PortFilter& filter) {
                      fmt::arg("blocked", merged_ranges(blocked, print_ipv4)));
 }
 
-// The allowed networks may overlap, so each gets a rule instead of a place in a set.
+// The rules that return from a port's chains for the addresses that it may use. The allowed
+// networks may overlap, so each gets a rule instead of a place in a set.
+struct AllowedRules {
+  std::set<std::string> macs;
+  std::string sources, targets;
+};
+
+AllowedRules allowed_rules(const std::vector<std::string>& allowed) {
+  AllowedRules rules;
+  for (const std::string& text : allowed) {
+    if (const auto mac = parse_mac(text)) rules.macs.insert(print_mac(*mac));
+    const auto prefix = parse_prefix(text);
+    if (!prefix) continue;
+    if (!prefix->is_v6) {
+      rules.sources += fmt::format(
+          "    meta protocol ip ip saddr {0} return\n"
+          "    meta protocol arp arp saddr ip {0} return\n",
+          prefix->text());
+      continue;
+    }
+    std::array<unsigned char, 16> mask{};
+    for (int bit = 0; bit < prefix->length; ++bit)
+      mask[static_cast<std::size_t>(bit / 8)] |= static_cast<unsigned char>(0x80 >> bit % 8);
+    rules.sources += "    meta protocol ip6 ip6 saddr " + prefix->text() + " return\n";
+    rules.targets += fmt::format("    @th,64,128 & {} == {} return\n", hexadecimal(mask),
+                                 hexadecimal(prefix->bytes));
+  }
+  return rules;
+}
+
+std::string link_name(const GuestLink& link) {
+  return fmt::format("{}_{}", sha256(link.bridge).substr(0, 10), link.vlan);
+}
+
+std::string link_chains(const GuestLink& link, const std::vector<std::string>& addresses) {
+  AddressSets sets;
+  sets.add(addresses);
+  return fmt::format(link_rules, fmt::arg("link", link_name(link)),
+                     fmt::arg("macs", elements(sets.macs)), fmt::arg("v4", elements(sets.v4)),
+                     fmt::arg("v6", elements(sets.v6)),
+                     fmt::arg("targets", elements(sets.targets)));
+}
+
+// A packet that the guest has tagged itself is for another link, to which it may be routing. The
+// IDs 0 and 1 can stand for the untagged link.
+std::string unpinned_chains(const std::string& port, const GuestLink& link,
+                            const UnpinnedPorts& vm) {
+  AllowedRules allowed = allowed_rules(vm.allowed);
+  allowed.macs.insert("00:00:00:00:00:00");  // A set must not be empty.
+  const char* forwarded = vm.may_forward   ? "    accept\n"
+                          : link.vlan == 0 ? "    vlan id > 1 accept\n"
+                                           : "";
+  return fmt::format(unpinned_rules, fmt::arg("port", port), fmt::arg("link", link_name(link)),
+                     fmt::arg("macs", elements(allowed.macs)), fmt::arg("sources", allowed.sources),
+                     fmt::arg("targets", allowed.targets), fmt::arg("forwarded", forwarded));
+}
+
 std::string pinned_chain(const std::string& port, const PortFilter& filter, const Leases& leases,
                          bool is_trusted) {
   std::vector<std::string> allowed = filter.further;
   allowed.resize(std::min(allowed.size(), allowed_addresses_max + 2 * interfaces_max));
   allowed.insert(allowed.end(), {filter.mac, filter.address});
   for (const std::string& owner : filter.leases) allowed.push_back(value_or(leases, owner).address);
-  std::set<std::string> macs;
-  std::string sources, targets;
-  for (const std::string& text : allowed) {
-    if (const auto mac = parse_mac(text)) macs.insert(print_mac(*mac));
-    const auto prefix = parse_prefix(text);
-    if (!prefix) continue;
-    if (!prefix->is_v6) {
-      sources +=
-          fmt::format("    ip saddr {0} return\n    arp saddr ip {0} return\n", prefix->text());
-      continue;
-    }
-    std::array<unsigned char, 16> mask{};
-    for (int bit = 0; bit < prefix->length; ++bit)
-      mask[static_cast<std::size_t>(bit / 8)] |= static_cast<unsigned char>(0x80 >> bit % 8);
-    sources += "    ip6 saddr " + prefix->text() + " return\n";
-    targets += fmt::format("    @th,64,128 & {} == {} return\n", hexadecimal(mask),
-                           hexadecimal(prefix->bytes));
-  }
+  const auto [macs, sources, targets] = allowed_rules(allowed);
   const std::uint64_t mac = parse_mac(filter.mac).value_or(0);
   const std::string eui = fmt::format("0x{:06x}fffe{:06x}", (mac >> 24) ^ 0x020000, mac & 0xffffff);
   // A client whose lease this host has missed must be able to renew it. Its other packets are no
@@ -341,6 +411,18 @@ std::string replica_rules(const FilterInput& input) {
 std::string clear_table(const FilterInput& input, const std::optional<FilterInput>& loaded) {
   if (!loaded) return fmt::format("delete table bridge {}\n", filter_table);
   std::string commands = fmt::format("flush table bridge {}\n", filter_table);
+  const auto delete_chains = [&](std::initializer_list<const char*> kinds, const std::string& of) {
+    for (const char* kind : kinds) {
+      commands += fmt::format("add chain bridge {0} {1}_{2}\ndelete chain bridge {0} {1}_{2}\n",
+                              filter_table, kind, of);
+    }
+  };
+  for (const auto& [instance, vm] : loaded->unpinned) {
+    for (const auto& [number, link] : vm.links)
+      delete_chains({"from", "source", "target"}, tap_name(instance, number, false));
+  }
+  for (const auto& [link, addresses] : loaded->declared)
+    delete_chains({"macs", "sources", "targets"}, link_name(link));
   for (const auto& [instance, filters] : loaded->vms) {
     const auto next = input.vms.find(instance);
     if (next == input.vms.end())
@@ -348,10 +430,8 @@ std::string clear_table(const FilterInput& input, const std::optional<FilterInpu
                               filter_table, drop_counter_name(instance));
     if (next != input.vms.end() && next->second == filters) continue;
     for (const auto& [number, filter] : filters) {
-      for (const char* chain : {"from", "to", "source", "target"}) {
-        commands += fmt::format("add chain bridge {0} {1}_{2}\ndelete chain bridge {0} {1}_{2}\n",
-                                filter_table, chain, tap_name(instance, number, filter.isolates()));
-      }
+      delete_chains({"from", "to", "source", "target"},
+                    tap_name(instance, number, filter.isolates()));
     }
   }
   return commands;
@@ -367,6 +447,12 @@ std::string tap_name(const InstanceName& instance, int number, bool is_seat) {
 
 bool is_filtered_tap(std::string_view name) {
   return name.starts_with(vm_tap_prefix) || name.starts_with(seat_tap_prefix);
+}
+
+std::optional<int> tap_number(const InstanceName& instance, std::string_view name) {
+  if (name.size() < 2) return std::nullopt;
+  const int number = (name[name.size() - 2] - '0') * 10 + (name.back() - '0');
+  return name == tap_name(instance, number, false) ? std::optional(number) : std::nullopt;
 }
 
 std::string drop_counter_name(const InstanceName& instance) { return "vm_" + hash_of(instance); }
@@ -396,6 +482,14 @@ std::string filter_ruleset(const FilterInput& input, const std::optional<FilterI
       if (filter.uses_dhcp) replies += dhcp_reply_rules(port, filter, input);
     }
   }
+  for (const auto& [instance, vm] : input.unpinned) {
+    for (const auto& [number, link] : vm.links) {
+      const std::string port = tap_name(instance, number, false);
+      verdicts.push_back(fmt::format("\"{0}\" : goto from_{0}", port));
+      ports += unpinned_chains(port, link, vm);
+    }
+  }
+  for (const auto& [link, addresses] : input.declared) ports += link_chains(link, addresses);
   const std::string from =
       verdicts.empty() ? "" : "    iifname vmap { " + manifests::join(verdicts, ", ") + " }\n";
   AddressSets hosts;

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resources/filter/port_filters.hpp"
+#include "resources/filter/unpinned_ports.hpp"
 
 namespace cierzo {
 
@@ -25,6 +25,8 @@ inline constexpr std::uint16_t dhcp_log_group = 7400;
 // passes no packet unless the table has rules for it.
 [[nodiscard]] std::string tap_name(const InstanceName& instance, int number, bool is_seat);
 [[nodiscard]] bool is_filtered_tap(std::string_view name);
+// The reverse of tap_name() for a VM that is no seat. Returns none for any other device.
+[[nodiscard]] std::optional<int> tap_number(const InstanceName& instance, std::string_view name);
 
 // Returns the name of the counter of the VM's forged and forbidden packets.
 [[nodiscard]] std::string drop_counter_name(const InstanceName& instance);
@@ -38,6 +40,8 @@ struct FilterInput {
   std::map<std::uint16_t, std::string> replicas{};  // An address of the primary's host, by port.
   std::vector<std::string> dhcp_servers{};          // The DHCP servers of all networks.
   Leases leases{};
+  std::map<InstanceName, UnpinnedPorts> unpinned{};  // `vms` has each of these instances too.
+  AddressesByLink declared{};                        // It has the link of each unpinned port.
   bool operator==(const FilterInput&) const = default;
 };
 

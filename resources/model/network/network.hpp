@@ -61,9 +61,18 @@ struct HostAddresses {
   std::vector<std::string> reported{};  // The IP and MAC addresses of its interfaces, if known.
   bool operator==(const HostAddresses&) const = default;
 };
+// The addresses that the manifest gives to an instance, and that no other VM may use.
+struct InstanceAddresses {
+  std::vector<Interface> interfaces{};  // interfaces_of()
+  std::vector<std::string> allowed{};   // VmSettings::allowed_addresses
+  bool operator==(const InstanceAddresses&) const = default;
+};
+using DeclaredAddresses = std::map<InstanceName, InstanceAddresses>;
+
 struct ProtectedHosts {
   std::map<HostId, HostAddresses> hosts{};
   std::set<std::uint16_t> ports{};  // The TCP ports of their agents.
+  DeclaredAddresses instances{};
   bool operator==(const ProtectedHosts&) const = default;
 };
 

@@ -23,6 +23,10 @@ FilterInput example_cluster() {
   const DeclaredInterfaces two{{{"lan", Addressing::dhcp, {}, "52:54:00:00:00:03"},
                                 {{}, Addressing::fixed, {"fd01::5"}, "52:54:00:00:00:04"}}};
   input.vms[{"two"}] = port_filters({}, two, networks);
+  input.vms[{"imported"}] = {};
+  input.unpinned[{"imported"}] = {{{0, {"br0", 0}}, {1, {"br0", 7}}}, {"10.0.0.8", "fd01::/64"}};
+  input.declared[{"br0", 0}] = {"10.0.0.5", "fd01::5", "52:54:00:00:00:01"};
+  input.declared[{"br0", 7}] = {};
   input.dhcp_servers = {"10.0.0.2"};
   input.leases["52:54:00:00:00:03"] = {"10.0.0.99", 60};
   input.trusted = {{"router"}};
@@ -69,6 +73,8 @@ TEST(Ruleset, KeepsTheCountersOfTheVmsThatRemain) {
   FilterInput after = before;
   after.own_addresses = {"fe80::2"};
   after.vms.erase({"seat"});
+  after.unpinned[{"imported"}].links.erase(1);
+  after.declared.erase({"br0", 7});
   after.vms[{"web"}][0].further.clear();
   std::string counted = filter_ruleset(before);
   const std::string counter = drop_counter_name({"web"}) + " {";
@@ -92,6 +98,8 @@ TEST(Ruleset, RepeatsNoTextThatIsNotAnAddress) {
   input.vms[{"web"}][0].further.push_back(attack);
   input.cluster.hosts[{1}].reported.push_back(attack);
   input.own_addresses = {attack};
+  input.unpinned[{"imported"}] = {{{0, {attack, 0}}}, {attack}};
+  input.declared[{attack, 0}] = {attack};
   const std::string rules = filter_ruleset(input);
   EXPECT_EQ(rules.find("shadow"), rules.npos);
   EXPECT_NE(rules.find(tap_name({attack}, 0, false) + "\" : drop"), rules.npos);

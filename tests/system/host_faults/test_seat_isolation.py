@@ -57,7 +57,7 @@ def test_host_without_nft_starts_no_seat_and_disconnects_its_own(cluster):
     host = cluster.host(1)
     host.run("mount", "--bind", "/bin/false", "/usr/sbin/nft")
     samples.apply(cluster, cluster.host(2), LATER, "--no-wait")
-    cluster.wait_until(lambda: "cannot isolate the seat" in json.dumps(cluster.status()), 30,
+    cluster.wait_until(lambda: "cannot load its packet filter" in json.dumps(cluster.status()), 30,
                        "the start is refused")
     cluster.wait_until(lambda: not reached_by(cluster, "pairs-db-ana"), 30, "it is disconnected")
     assert "later-vm-student1" not in host.virsh("list", "--name")

@@ -6,6 +6,7 @@
 
 #include "manifests/join.hpp"
 #include "resources/common/ip_address.hpp"
+#include "resources/common/lookup.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/bridges.hpp"
 #include "resources/os/files.hpp"
@@ -50,6 +51,11 @@ void save_filter_rules(const std::string& file, const FilterInput& input) {
   (void)guarded([&] { remove_file(file); });
 }
 
+std::string describe_failure(const ProgramResult& result) {
+  if (result.timed_out) return "nft timed out";
+  return "nft failed" + (result.output.empty() ? "" : ": " + brief(result.output));
+}
+
 bool is_cloud_gateway() {
   return std::ranges::any_of(try_list_directory("/sys/class/net"), [](const auto& interface) {
     return interface.filename().string().starts_with(cloud_port_prefix);
@@ -75,6 +81,9 @@ void Firewall::set_hosts(ProtectedHosts cluster) {
   for (auto& [id, host] : cluster.hosts) {
     if (host.reported.empty()) host.reported = input_.cluster.hosts[id].reported;
   }
+  // The rules of a host whose ports are all pinned do not depend on these addresses.
+  declared_ = std::exchange(cluster.instances, {});
+  grouped_.reset();
   input_.cluster = std::move(cluster);
 }
 
@@ -131,20 +140,46 @@ void Firewall::read_counters() {
   }
 }
 
+void Firewall::add_unpinned_ports(const std::vector<NetworkConfig>& networks, FilterInput& input) {
+  for (const auto& [instance, vm] : vms_) {
+    UnpinnedPorts ports =
+        find_unpinned_ports(vm.links, vm.filters, vm.started_with, find_value(declared_, instance));
+    if (ports.links.empty() || input.trusted.contains(instance)) continue;
+    if (!grouped_ || grouped_->first != networks)
+      grouped_.emplace(networks, group_by_link(declared_, networks));
+    for (const auto& [number, link] : ports.links) {
+      if (!input.declared.contains(link)) input.declared[link] = value_or(grouped_->second, link);
+    }
+    input.unpinned[instance] = std::move(ports);
+  }
+}
+
+// The leader must know that an idle host could not take a VM.
+std::string Firewall::check_nft() {
+  if (has_passed_check_) return {};
+  const ProgramResult result =
+      run_program({"nft", "--check", "-f", "-"}, nft_limit, filter_ruleset({}));
+  has_passed_check_ = result.ok;
+  return result.ok ? "" : describe_failure(result);
+}
+
 std::string Firewall::load() {
   refresh_own_addresses();
+  const std::vector<NetworkConfig> networks = networks_.list();
   std::unique_lock lock(input_mutex_);
   FilterInput input = input_;
   for (const auto& [instance, vm] : vms_) input.vms[instance] = vm.filters;
+  add_unpinned_ports(networks, input);
   lock.unlock();
-  for (const NetworkConfig& network : networks_.list()) {
+  for (const NetworkConfig& network : networks) {
     const std::vector<std::string>& servers = network.dhcp_servers;
     input.dhcp_servers.insert(input.dhcp_servers.end(), servers.begin(), servers.end());
   }
   was_used_ = was_used_ || !input.vms.empty() || !input.replicas.empty() || is_cloud_gateway();
+  if (!was_used_) return check_nft();
   // One run serves all starts that have waited for it.
-  const std::optional<std::uint32_t> before = was_used_ ? netfilter_.generation() : std::nullopt;
-  if (!was_used_ || (loaded_ == input && before == generation_)) return {};
+  const std::optional<std::uint32_t> before = netfilter_.generation();
+  if (loaded_ == input && before == generation_) return {};
   if (std::string text = print_filter_state(input); text != stored_) {
     if (guarded([&] { write_whole_file(file_, text); }).ok()) stored_ = std::move(text);
   }
@@ -153,8 +188,7 @@ std::string Firewall::load() {
   if (!before || before != generation_) intact.reset();  // Another program may have changed them.
   const ProgramResult result =
       run_program({"nft", "-f", "-"}, nft_limit, filter_ruleset(input, intact));
-  if (!result.ok)
-    return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
+  if (!result.ok) return describe_failure(result);
   if (!intact) counters_.clear();
   save_filter_rules(saved_rules_file_, input);
   loaded_ = std::move(input);
@@ -170,11 +204,21 @@ void Firewall::admit(const InstanceName& instance, const Vm& vm) {
     admitted_[instance] = Clock::now();
   }
   const std::lock_guard lock(nft_mutex_);
-  const bool is_seat = !vm.filters.empty() && vm.filters.begin()->second.isolates();
-  if (const std::string error = load(); !error.empty() && is_seat) {
-    refuse("cannot isolate the seat: " + error +
-           "; install nftables on this host, or set isolate_seats: false");
+  if (const std::string error = load(); !error.empty())
+    refuse("cannot load the packet filter: " + error + "; repair nftables on this host");
+}
+
+void Firewall::readmit(const InstanceName& instance, Incarnation incarnation,
+                       const PortFilters& filters) {
+  {
+    const std::lock_guard lock(input_mutex_);
+    Vm& vm = vms_[instance];
+    vm.incarnation = incarnation;
+    vm.filters = filters;
+    admitted_[instance] = Clock::now();
   }
+  const std::lock_guard lock(nft_mutex_);
+  (void)load();
 }
 
 void Firewall::admit_replica(std::uint16_t port, const std::string& peer) {

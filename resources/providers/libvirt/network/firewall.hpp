@@ -1,6 +1,6 @@
 // Keeps the nftables rules of resources/filter/ruleset.hpp in force on this host. A host without
-// VMs and replicas never runs nft. Any thread may use it; calls block while nft runs, unless they
-// say otherwise.
+// VMs and replicas only checks that it could load them. Any thread may use it; calls block while
+// nft runs, unless they say otherwise.
 #pragma once
 #include <chrono>
 #include <map>
@@ -21,6 +21,8 @@ class Firewall {
   struct Vm {
     Incarnation incarnation;
     PortFilters filters;
+    PortLinks links{};
+    InstanceAddresses started_with{};
   };
   using Vms = std::map<InstanceName, Vm>;
 
@@ -28,9 +30,11 @@ class Firewall {
   // are complete before there is a leader.
   explicit Firewall(const LibvirtConfig& config);
 
-  // Both functions load the rules of a tap device and of a replica's port before those exist. A
-  // failure throws Refused only for an isolated seat. maintain() reports it in any case.
+  // Loads the rules of a VM before its tap devices exist. Throws Refused if that fails.
   void admit(const InstanceName& instance, const Vm& vm);
+  // These two load the new filters of a running VM, and the rule of a replica's port before that is
+  // opened. maintain() reports a failure.
+  void readmit(const InstanceName& instance, Incarnation incarnation, const PortFilters& filters);
   void admit_replica(std::uint16_t port, const std::string& peer);
 
   // These setters do not block. The change takes effect with the next call that loads the rules.
@@ -61,6 +65,9 @@ class Firewall {
 
   // These functions require nft_mutex_. load() returns an error, or an empty string.
   [[nodiscard]] std::string load();
+  [[nodiscard]] std::string check_nft();
+  // This one also requires input_mutex_.
+  void add_unpinned_ports(const std::vector<NetworkConfig>& networks, FilterInput& input);
   void read_counters();
   void refresh_own_addresses();
 
@@ -68,16 +75,19 @@ class Firewall {
   const std::vector<std::string> shared_addresses_;
   const HostNetworks networks_;
   const std::string saved_rules_file_;
-  std::mutex input_mutex_;  // For the next five. Starts add to them while nft runs.
+  std::mutex input_mutex_;  // For the next seven. Starts add to them while nft runs.
   FilterInput input_;       // The input's `vms` follow from vms_.
   Vms vms_;
+  DeclaredAddresses declared_;
+  // The result of group_by_link() with the networks that it is for; none if declared_ has changed.
+  std::optional<std::pair<std::vector<NetworkConfig>, AddressesByLink>> grouped_;
   std::map<InstanceName, Clock::time_point> admitted_;
   std::map<std::uint16_t, Clock::time_point> admitted_ports_;
   std::mutex nft_mutex_;  // For the rest. It is locked first.
   Netfilter netfilter_;
   std::optional<FilterInput> loaded_;        // What nft has last accepted; none after a failure.
   std::optional<std::uint32_t> generation_;  // The kernel's, right after that.
-  bool was_used_ = false;
+  bool was_used_ = false, has_passed_check_ = false;
   std::string stored_;  // The content of file_.
   std::map<std::string, std::uint64_t> counters_;
   std::map<InstanceName, Clock::time_point> dropped_at_;

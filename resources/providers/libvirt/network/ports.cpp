@@ -67,14 +67,20 @@ void Ports::admit(const DomainInput& input) {
       refuse("cannot attach the VM to VLAN " + std::to_string(attachment.vlan) + ": " + why);
     }
   }
-  firewall_.admit(instance.name, {input.incarnation, port_filters(port_filter_of(instance),
-                                                                  declared_interfaces(instance),
-                                                                  config_.networks.list())});
+  Firewall::Vm vm{input.incarnation,
+                  port_filters(port_filter_of(instance), declared_interfaces(instance),
+                               config_.networks.list()),
+                  {},
+                  {interfaces_of(instance), instance.allowed_addresses}};
+  // The further interfaces of a template follow with the first poll that lists the VM.
+  for (int number = 0; const Attachment& attachment : input.attachments)
+    vm.links[number++] = {attachment.bridge, attachment.vlan};
+  firewall_.admit(instance.name, vm);
 }
 
 void Ports::readmit(const VmMetadata& vm) {
-  firewall_.admit(vm.instance, {vm.incarnation, port_filters(vm.port_filter, vm.interfaces,
-                                                             config_.networks.list())});
+  firewall_.readmit(vm.instance, vm.incarnation,
+                    port_filters(vm.port_filter, vm.interfaces, config_.networks.list()));
 }
 
 void Ports::connect(const VmMetadata& vm, const Leases& known) {
@@ -118,8 +124,17 @@ void Ports::maintain_filter(const std::vector<DomainRow>& rows, HostPoll& poll) 
     for (const BridgePort& plug : row.plugs) {
       if (filter && plug.interface == tap_name(name, 0, false)) filter->mac = plug.mac;
     }
-    vms[name] = {row.metadata->incarnation,
-                 port_filters(filter, row.metadata->interfaces, networks)};
+    const DeclaredInterfaces& declared = row.metadata->interfaces;
+    Firewall::Vm& vm = vms[name] = {row.metadata->incarnation,
+                                    port_filters(filter, declared, networks),
+                                    {},
+                                    {declared.all, declared.allowed_addresses}};
+    vm.started_with.allowed.push_back(row.metadata->address);
+    for (const BridgePort& plug : row.plugs) {
+      if (const auto number = tap_number(name, plug.interface))
+        vm.links[*number] = {plug.bridge, plug.vlan};
+      vm.started_with.allowed.push_back(plug.mac);
+    }
     if (row.bypasses_filter) report.unfiltered.push_back(name);
   }
   std::ranges::sort(report.unfiltered);

@@ -32,7 +32,7 @@ class Ports {
   Ports& operator=(const Ports&) = delete;
 
   // Loads the packet filter of a VM before its devices exist. Throws Refused if the VM cannot be
-  // kept in its VLAN or its seat.
+  // filtered, or kept in its VLAN or its seat.
   void admit(const DomainInput& input);
   // Reloads the packet filter of a VM whose metadata has changed.
   void readmit(const VmMetadata& vm);
