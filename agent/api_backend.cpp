@@ -42,8 +42,8 @@ std::string former_state_warning(const election::HostStatus& host, const std::st
 
 std::string describe_missing_filter(const FilterReport& filter) {
   if (!filter.error.empty()) {
-    return "its packet filter cannot be loaded, so a guest can disturb the cluster's network (" +
-           filter.error + "). Install or repair nftables";
+    return "its packet filter cannot be loaded (" + filter.error +
+           "), so it starts no VM, and its running VMs may be unfiltered. Repair nftables";
   }
   if (filter.unfiltered.empty()) return {};
   return "the packet filter does not cover every interface of " +

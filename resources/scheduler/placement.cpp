@@ -43,6 +43,7 @@ std::string state_problem(const HostView& host) {
   if (host.disk_health.stalled) return "has a disk that hangs";
   if (!host.hypervisor_answers) return "has an unresponsive hypervisor";
   if (!host.guard_error.empty()) return "cannot self-fence: " + host.guard_error;
+  if (!host.filter.error.empty()) return "cannot load its packet filter: " + host.filter.error;
   return {};
 }
 
@@ -193,7 +194,7 @@ Preference preference(const PlacementRequest& request, const RoleSpread& spread,
           has_fault && !network_state(*capacity.host, *request.instance).fault.empty(),
           request.avoid == id,
           failure && needs_other_host(*failure) ? failure->count : 0,
-          capacity.host->degraded || !capacity.host->filter.error.empty(),
+          capacity.host->degraded.has_value(),
           request.is_displaced && request.home != id && !fits(capacity, *request.instance, false),
           displaces_standby(capacity, *request.instance),
           request.apart_from && shares_zone(*request.apart_from, *capacity.host),
