@@ -15,6 +15,7 @@
 #include "resources/common/text.hpp"
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/mounts.hpp"
 #include "resources/os/subprocess.hpp"
 
 namespace cierzo::doctor {
@@ -71,13 +72,10 @@ void require_nfs_locks(const Question&, Facts&) {
     std::string source, path, type, options;
     std::istringstream(line) >> source >> path >> type >> options;
     if ((type != "nfs" && type != "nfs4") || !options.starts_with("rw,")) continue;
-    for (const std::string option :
-         {"soft", "softerr", "nolock", "local_lock=all", "local_lock=posix"}) {
-      if ((options + ",").contains("," + option + ","))
-        found.push_back(path + " is mounted with " + option);
-    }
+    for (const std::string& option : find_lockless_nfs_options(options))
+      found.push_back(path + " is mounted with " + option);
   }
-  if (std::ifstream("/sys/module/nfs/parameters/recover_lost_locks").get() == 'Y')
+  if (recovers_lost_nfs_locks())
     found.emplace_back("the kernel parameter nfs.recover_lost_locks is on");
   if (!found.empty()) refuse(manifests::join(found, "; "));
 }

@@ -25,6 +25,10 @@ void add_problem_rows(api::StatusView& view);
 
 [[nodiscard]] bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource);
 
+// The advice for a VM that would wait for `host confirm-lost` because of late writes.
+inline constexpr const char* manual_failover_advice =
+    "for an automatic failover, configure fence agents, or use NFSv4 with its default options";
+
 // Returns "a, b", or "a, b, c, d, e and 3 more".
 [[nodiscard]] std::string abbreviate_names(const std::vector<std::string>& names);
 

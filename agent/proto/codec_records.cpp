@@ -155,6 +155,7 @@ void describe(Table<DiskRecord>& table) {
   table.add("next_host", &DiskRecord::next_host);
   table.add("abandoned", &DiskRecord::abandoned);
   table.add("storage", &DiskRecord::storage);
+  table.add("late_writes", &DiskRecord::late_writes);
   table.add("restore", &DiskRecord::restore);
   table.add("restore_host", &DiskRecord::restore_host);
   table.add("replication", &DiskRecord::replication);

@@ -393,6 +393,7 @@ void describe(Table<HostInventory>& table) {
   table.add("networks", &HostInventory::networks);
   table.add("network_states", &HostInventory::network_states);
   table.add("storage", &HostInventory::storage, long_list);
+  table.add("late_writes", &HostInventory::late_writes, long_list);
   table.add("requirements", &HostInventory::requirements, long_list);
   table.add("retained", &HostInventory::retained, long_list);
   table.add("replicas", &HostInventory::replicas, long_list);

@@ -59,6 +59,7 @@ void StorageMonitor::set_questions(const ReportRequest& request) {
     if (std::erase_if(answers, is_old) > 0) trigger_.report_soon();
   };
   keep_only(answers_.identities, request.storage);
+  keep_only(answers_.late_writes, request.storage);
   keep_only(answers_.requirements, request.requirements);
   keep_only(answers_.images, request.images);
   std::erase_if(stalled_strands_,
@@ -69,6 +70,14 @@ void StorageMonitor::set_questions(const ReportRequest& request) {
 bool StorageMonitor::has_stalled_external_disk(const VmMetadata& vm) const {
   if (!storage_traits(vm.disk).managed) return stalled_strands_.contains(strand_of(vm.spec.image));
   return vm.external_disks && !stalled_strands_.empty();
+}
+
+std::vector<std::string> StorageMonitor::late_writes() const {
+  std::vector<std::string> sources;
+  for (const auto& [source, allows] : answers_.late_writes) {
+    if (allows) sources.push_back(source);
+  }
+  return sources;
 }
 
 void StorageMonitor::add_images(HostInventory& report) const {
@@ -92,6 +101,10 @@ void StorageMonitor::refresh_answers(const std::string& strand, const Questions&
         Answers found;
         for (const auto& [source, mark] : questions.sources) {
           std::string& identity = found.identities[source] = storage.identify(source, mark);
+          if (!identity.empty()) {
+            found.late_writes[source] =
+                !identity.starts_with(local_identity) && storage.allows_late_writes(source);
+          }
           if (identity.starts_with(local_identity) || identity.starts_with(unmarked_identity)) {
             identity.insert(identity.find(':') + 1, std::to_string(host.value) + ":");
           }
@@ -121,6 +134,9 @@ void StorageMonitor::refresh_answers(const std::string& strand, const Questions&
         if (!found) found.emplace();  // After a timeout, each other answer is the empty one.
         for (const auto& [source, mark] : questions.sources)
           answers_.identities[source] = found->identities[source];
+        // Late writes are likeliest when the storage has stopped answering, so an answer stays.
+        for (const auto& [source, allows] : found->late_writes)
+          answers_.late_writes[source] = allows;
         for (const Requirement& requirement : questions.requirements)
           answers_.requirements[requirement] = found->requirements[requirement];
         if (answers_ != before) trigger_.report_soon();

@@ -52,6 +52,7 @@ class StorageMonitor {
   // external disks therefore counts.
   [[nodiscard]] bool has_stalled_external_disk(const VmMetadata& vm) const;
   [[nodiscard]] const StorageIdentities& identities() const { return answers_.identities; }
+  [[nodiscard]] std::vector<std::string> late_writes() const;  // HostInventory::late_writes
   [[nodiscard]] const auto& requirements() const { return answers_.requirements; }
   [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
   // Checks the sources, images and requirements of set_questions() again.
@@ -66,6 +67,7 @@ class StorageMonitor {
   };
   struct Answers {
     StorageIdentities identities;
+    std::map<std::string, bool> late_writes;  // The last known answer, by source.
     std::map<Requirement, RequirementAnswer> requirements;
     // By path: none for a usable image, and otherwise ImageStore::path_problem().
     std::map<std::string, std::optional<std::string>> images;

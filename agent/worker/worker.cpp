@@ -849,6 +849,7 @@ Report Worker::report() const {
   }
   space_.add_to_report(report);
   report.storage = storage_.identities();
+  report.late_writes = storage_.late_writes();
   report.requirements = storage_.requirements();
   report.standbys = standbys_.report();
   report.retained = storage_.retained();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/desired/guest_needs.hpp"
+#include "resources/model/late_writes.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/scheduler/reservations.hpp"
 
@@ -227,7 +228,7 @@ std::map<ResourceName, RecoveryTimeline> RecoveryPredictor::predict(
       outage.timeline = RecoveryTimeline{State::unknown, name + " would start in " + effect.to};
     }
     const auto need = [&](RecoveryPart part) { outage.parts[part] = recall(*entry, part); };
-    if (effect.is_unguarded) outage.parts[RecoveryPart::fencing] = std::nullopt;
+    if (effect.needs_power_fencing) outage.parts[RecoveryPart::fencing] = std::nullopt;
     if (storage_traits(instance.disk).replicated) need(RecoveryPart::promotion);
     need(effect.uses_standby ? RecoveryPart::takeover : RecoveryPart::boot);
     need(RecoveryPart::start);
@@ -250,7 +251,8 @@ RecoveryTimeline RecoveryPredictor::measure(const std::set<InstanceName>& instan
       if (!start->parts.contains(RecoveryPart::start)) outage.parts.try_emplace(RecoveryPart::boot);
       outage.queued = start->began - gone_at;
       // A drill kills the VM itself, so it says nothing about the fence agent.
-      if (entry->instance->on_isolation == OnIsolation::ignore)
+      if (entry->instance->on_isolation == OnIsolation::ignore ||
+          !find_late_write_source(cluster_, *entry->instance).empty())
         outage.parts[RecoveryPart::fencing] = std::nullopt;
     } else {
       outage.timeline =

@@ -103,6 +103,8 @@ struct HostInventory {
   // The first few disk files in its directories that Cierzo has not created. It leaves them alone.
   std::vector<std::string> unknown_files{};
   UnreadableFiles unreadable_files{};
+  // The sorted sources in `storage` that a killed VM of this host could still write to.
+  std::vector<std::string> late_writes{};
 
   // True when the host may have replicas and retained disks that it does not report.
   [[nodiscard]] bool may_have_unlisted_disks() const {

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "resources/common/lookup.hpp"
+#include "resources/model/late_writes.hpp"
 
 namespace cierzo {
 namespace {
@@ -17,6 +18,18 @@ std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
                    "ignore). If the host is powered off, run: agentctl host confirm-lost " +
                    lost.name
              : "host " + lost.name + " is lost; waiting for it to release the shared disk";
+}
+
+// Makes the instance wait if its storage is open to the late writes of the lost host.
+void await_power_fencing(const ClusterState& cluster, const Instance& instance,
+                         const HostView& lost, Copies& copies) {
+  const std::string source = find_late_write_source(cluster, instance, lost);
+  if (source.empty()) return;
+  copies.unfenced = &lost;
+  copies.unknown = "host " + lost.name + " is lost, and its late writes could damage " + source +
+                   ". Unless a fence agent cuts its power, power it off and run: agentctl host "
+                   "confirm-lost " +
+                   lost.name;
 }
 
 std::string lost_in_maintenance(const HostView& host) {
@@ -207,7 +220,9 @@ StateIndex::StateIndex(const ClusterState& cluster)
     }
     if (on->state == HostState::lost) {
       const auto* start = std::get_if<StartVm>(&command.action.work);
-      if (!start || !may_still_run_on(*on, start->instance)) continue;
+      if (!start || (!may_still_run_on(*on, start->instance) &&
+                     find_late_write_source(cluster, start->instance, *on).empty()))
+        continue;
     }
     in_flight_.emplace(command.action.instance.value, &command);
   }
@@ -339,6 +354,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.unknown = wait_for_fencing(*on, seen.on_isolation);
       copies.unfenced = on;
     }
+    if (ran) await_power_fencing(cluster_, instance, *on, copies);
     copies.lost = on;
     copies.lost_seen = true;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !on->confirmed_lost;
@@ -418,6 +434,7 @@ void StateIndex::add_unreported_hosts(const Instance& instance, Copies& copies) 
       copies.unknown = wait_for_fencing(*lost, instance.on_isolation);
       copies.unfenced = lost;
     }
+    await_power_fencing(cluster_, instance, *lost, copies);
   }
 }
 

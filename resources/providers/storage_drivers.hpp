@@ -55,6 +55,10 @@ class StorageDrivers : public HostStorage {
     }
     return {};
   }
+  bool allows_late_writes(const std::string& source) override {
+    return std::ranges::any_of(
+        all_, [&](StorageDriver* driver) { return driver->allows_late_writes(source); });
+  }
   void set_owner(const StorageOwner& owner) override {
     for (StorageDriver* driver : all_) driver->set_owner(owner);
     const std::lock_guard lock(mutex_);

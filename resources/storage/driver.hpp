@@ -106,6 +106,9 @@ class HostStorage {
   // such disk. A local or unmarked identity lacks the host's id, which the caller adds. Only with
   // `mark` may the call create a marker file. It hangs as long as the storage does.
   [[nodiscard]] virtual std::string identify(const std::string& source, bool mark) = 0;
+  // True if a VM that is killed on this host could still write to a source that other hosts share.
+  // It hangs as long as the storage does.
+  [[nodiscard]] virtual bool allows_late_writes(const std::string& /*source*/) { return false; }
 
   // Sets the identity under which this host uses the Ceph pool. It does not block.
   virtual void set_owner(const StorageOwner& /*owner*/) {}

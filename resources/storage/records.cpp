@@ -4,6 +4,7 @@
 #include <set>
 
 #include "resources/common/lookup.hpp"
+#include "resources/model/late_writes.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/storage/promotion.hpp"
 #include "resources/storage/same_storage.hpp"
@@ -261,6 +262,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
     const bool paused = seen->presence != Presence::absent && seen->run == RunState::paused;
     if (paused && seen->arrival == Arrival::no) record.next_host = seen->host;
   }
+  record_late_writes(cluster_, instance, record);
   const HostView* host = index_.host(record.host);
   if (host == nullptr) return;
   // A VM that runs with another template or image does not have the declared disks. The last report
@@ -353,9 +355,12 @@ void DiskRecords::note_start(const Instance& instance, const HostView& host, boo
   if (!needs_record(instance)) return;
   (void)of(instance);
   DiskRecord& record = records_.at(instance.name);
-  // A failover onto storage that is recorded already does not have to wait for the catalog.
+  // A failover onto storage that is recorded already does not have to wait for the catalog, unless
+  // the next leader must know whose late writes to fear.
   const bool moves = host.id != record.host || record.abandoned;
-  if (has_local_data(instance) ? moves : record.host == no_host) record.next_host = host.id;
+  const bool follows_vm =
+      has_local_data(instance) || !find_late_write_source(cluster_, instance).empty();
+  if (follows_vm ? moves : record.host == no_host) record.next_host = host.id;
   if (!is_new) return;
   if (record.host == no_host) record.storage.clear();
   update_identities(instance, host, true, record.storage);

@@ -19,8 +19,6 @@ bool is_same_volume(const std::string& a, const std::string& b) {
 
 }  // namespace
 
-bool is_network_source(const std::string& source) { return source.starts_with("network:"); }
-
 std::vector<std::string> describe_unrestored_disks(const Instance& instance) {
   std::vector<std::string> texts;
   for (const ExternalDisk& disk : instance.external_disks) {

@@ -9,9 +9,6 @@
 
 namespace cierzo {
 
-// True when the source names the same storage on every host, so that no host has to be asked.
-[[nodiscard]] bool is_network_source(const std::string& source);
-
 // The identity of the storage behind `source` on the host; nullptr when it has not reported it.
 // The pointer refers to one of the arguments.
 [[nodiscard]] const std::string* storage_identity_on(const HostView& host,

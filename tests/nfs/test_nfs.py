@@ -87,6 +87,10 @@ def wait_for_failover(cluster, to, boot):
     cluster.wait_until(has_qemu, NFS_LEASE + BOOT_SECONDS, "QEMU starts", poll=1)
     waited = time.monotonic() - began
     print(f"QEMU starts after {waited:.0f} s")
+    lost = "node1" if to == "node2" else "node2"
+    assert f"host confirm-lost {lost}" in Instance(cluster, "nolock-vm-1").row()["reason"]
+    # After a partition this confirmation is false, so a late write can arrive.
+    cluster.agentctl(cluster.witness, "host", "confirm-lost", lost, "--yes")
     for mount in MOUNTS:
         wait_for_boot(cluster, mount, boot)
     return waited, reasons

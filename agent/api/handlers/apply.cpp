@@ -13,6 +13,7 @@
 #include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/composer.hpp"
 #include "agent/api/handlers/cost.hpp"
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/handlers/labs.hpp"
 #include "agent/api/jobs/collisions.hpp"
 #include "agent/api/manifests/record.hpp"
@@ -27,6 +28,7 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/coordinator.hpp"
 #include "agent/leader/snapshots/recovered.hpp"
+#include "agent/problems/problems.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/resource_bounds.hpp"
 #include "agent/runtime/clock.hpp"
@@ -159,6 +161,7 @@ struct Admission {
   std::string cluster_id;
   std::shared_ptr<const ManifestSource> source;  // Null unless the request has manifest text.
   std::vector<HostFacts> hosts;
+  std::set<HostId> with_fence_agent;
   JobRecords jobs;
   std::string user, time;          // For the history.
   backup::FormerName former_name;  // What a rename tells the backups, without the name.
@@ -631,6 +634,10 @@ PlanView preview_admitted(const Admission& admission, const election::Catalog& c
     if (!missing.empty()) about_backups.push_back(std::move(missing));
   }
   append(*view.mutable_warnings(), made.warnings);
+  for (const DesiredResource& desired : made.resources) {
+    const std::string text = describe_manual_failover(after, desired, admission.with_fence_agent);
+    if (!text.empty()) view.add_warnings(text + "; " + problems::manual_failover_advice);
+  }
   append(*view.mutable_warnings(),
          cluster_warnings(std::move(after), made.resources, about_backups));
   append(*view.mutable_changes(), made.changes);
@@ -738,8 +745,8 @@ class Submission : public std::enable_shared_from_this<Submission> {
         call_.request.identity, operator_allowances(call_.host.config(), call_.cluster.addresses()),
         leader.desired(), leader.cluster(), call_.cluster.addresses(), leader.wall_seconds(),
         generate, leader.upcoming_incarnation(), leader.backups().cluster_id(), source_,
-        call_.cluster.hosts(), leader.jobs().records(), call_.request.user, wall_clock(), former,
-        dry_run_, call_.may_fork});
+        call_.cluster.hosts(), failover_facts(call_).with_fence_agent, leader.jobs().records(),
+        call_.request.user, wall_clock(), former, dry_run_, call_.may_fork});
     return [admission, input = input_](const election::Catalog& catalog) -> Verdict {
       const auto judge = [&](Declarations requested) {
         admission->requested = std::move(requested);

@@ -38,10 +38,12 @@ std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& l
     // See rule 35 (release from self-fencing).
     if (record.host == lost.id && !is_certainly_off(&lost)) names.insert(name.value);
   }
-  if (lost.inventory_known) return names;
+  const StateIndex index(cluster);
   for (const DesiredResource* declared : cluster.declared()) {
     for (const Instance* instance : declared->instances_and_surplus()) {
-      if (may_still_run_on(lost, *instance)) names.insert(instance->name.value);
+      if ((!lost.inventory_known && may_still_run_on(lost, *instance)) ||
+          index.copies(*instance).unfenced == &lost)
+        names.insert(instance->name.value);
     }
   }
   return names;

@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "agent/leader/recovery_row.hpp"
+#include "agent/problems/problems.hpp"
 #include "agent/proto/json.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/model/late_writes.hpp"
 #include "resources/model/state_index.hpp"
 
 namespace cierzo {
@@ -53,6 +55,25 @@ api::NextLossView next_loss_of(api::Survival::Value survival, std::string reason
 }
 
 }  // namespace
+
+std::string describe_manual_failover(const ClusterState& cluster, const DesiredResource& desired,
+                                     const std::set<HostId>& with_fence_agent) {
+  if (desired.resource->ensure == Ensure::absent || cluster.hosts.size() < 2) return {};
+  for (const Instance& instance : desired.instances) {
+    const std::string source = find_late_write_source(cluster, instance);
+    if (source.empty()) continue;
+    std::vector<std::string> hosts;
+    for (const HostView& host : cluster.hosts) {
+      if (pool_rank(instance, host) && !with_fence_agent.contains(host.id))
+        hosts.push_back(host.name);
+    }
+    if (hosts.empty()) continue;
+    return instance.name.value + " fails over only after `agentctl host confirm-lost`: " + source +
+           " does not exclude late writes, and there is no fence agent for " +
+           problems::abbreviate_names(hosts);
+  }
+  return {};
+}
 
 LossViews::LossViews(const FailoverFacts& facts, const ClusterState& cluster)
     : facts_(facts), cluster_(cluster) {}

@@ -56,4 +56,10 @@ class LossViews {
   const RecoveryPredictor predictor_{cluster_};
 };
 
+// Returns a warning if a VM of the resource would fail over only after `host confirm-lost`, because
+// its storage does not exclude late writes and a host of its pool has no fence agent.
+[[nodiscard]] std::string describe_manual_failover(const ClusterState& cluster,
+                                                   const DesiredResource& desired,
+                                                   const std::set<HostId>& with_fence_agent);
+
 }  // namespace cierzo

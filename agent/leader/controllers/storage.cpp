@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "election/catalog/format_level.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/storage/driver.hpp"
 
@@ -18,6 +19,7 @@ constexpr Duration probe_lifetime = 1min;   // Long enough for `plan` and then `
 // Ceph's tools can take seconds, and a host gives them 5 s. After a shorter wait, the first host to
 // report would get all VMs.
 constexpr Duration pool_report_timeout = 6s;
+constexpr std::uint32_t late_writes_level = 2;
 
 Duration timeout_of(const std::string& source) {
   return source == pool_source ? pool_report_timeout : report_timeout;
@@ -52,7 +54,8 @@ void update_questions(std::set<Question> wanted, std::map<Question, Time>& probe
 
 }  // namespace
 
-void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
+void StorageController::catalog_changed(const election::Catalog& catalog) {
+  records_late_writes_ = election::format_level(catalog) >= late_writes_level;
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
   for (const auto& [name, quarantined] : desired_.quarantined()) {
@@ -90,6 +93,7 @@ void StorageController::before_plan() {
 void StorageController::fill_cluster_state(ClusterState& cluster) const {
   cluster.awaited = {images_, sources_, requirements_, oversized_resources_};
   cluster.cut_from_ceph = cut_from_ceph_;
+  cluster.records_late_writes = records_late_writes_;
 }
 
 void StorageController::after_plan(const ClusterState& cluster, const Plan& /*plan*/) {

@@ -27,6 +27,11 @@ struct ExternalDisk {
   bool operator==(const ExternalDisk&) const = default;
 };
 
+// True when the source names the same storage on every host, so that no host has to be asked.
+[[nodiscard]] inline bool is_network_source(const std::string& source) {
+  return source.starts_with("network:");
+}
+
 // Maps the source of an external disk to the identity of the storage behind it. Equal identities
 // mean the same storage, on any host. An empty identity means that the host has no such disk.
 using StorageIdentities = std::map<std::string, std::string>;
@@ -158,6 +163,9 @@ struct DiskRecord {
   HostId next_host;
   bool abandoned = false;     // An administrator has given up the local disk on `host`.
   StorageIdentities storage;  // The external storage that the instance has written to.
+  // One of its sources that a host has reported as open to late writes. A new leader has no report
+  // from a lost host.
+  std::string late_writes{};
   // The retained disk that an administrator wants back, and its host; empty when there is none.
   std::string restore;
   HostId restore_host;

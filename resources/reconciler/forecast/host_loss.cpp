@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/model/late_writes.hpp"
 #include "resources/reconciler/forecast/assumed_state.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/promotion.hpp"
+#include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
 namespace {
@@ -22,6 +24,14 @@ constexpr std::size_t detailed_forecast_size_max = 2'000;
 bool is_placement_failure(ReasonCode code) {
   return (code >= ReasonCode::no_eligible_host && code <= ReasonCode::unknown_pool_host) ||
          code == ReasonCode::image_unusable || code == ReasonCode::capacity_reserved;
+}
+
+bool has_other_host_with_storage(const ClusterState& cluster, const Instance& instance,
+                                 const HostView* home) {
+  const DiskRecord record = value_or(cluster.disk_records, instance.name);
+  return std::ranges::any_of(cluster.hosts, [&](const HostView& host) {
+    return &host != home && storage_problem(instance, record, host, false).empty();
+  });
 }
 
 // Completes the effect if the plan makes its instance run. Returns whether it does.
@@ -133,8 +143,9 @@ const std::vector<LossEffect>& LossForecast::predict(const std::set<HostId>& los
     if (location.is_wanted && (loses_host || (loses_replica && !location.has_vm))) {
       const HostView* home = find_by(cluster_.hosts, &HostView::id, location.host);
       LossEffect effect{instance.name, host_name(location.host)};
-      effect.is_unguarded =
-          instance.on_isolation == OnIsolation::ignore || (home && !home->guard_error.empty());
+      effect.needs_power_fencing = instance.on_isolation == OnIsolation::ignore ||
+                                   (home && !home->guard_error.empty()) ||
+                                   !find_late_write_source(cluster_, instance).empty();
       failovers.push_back({&location, std::move(effect)});
     } else if (loses_host && has_local_data(instance) && std::ranges::none_of(replicas, survives)) {
       effects.push_back({instance.name, host_name(location.host), LossEffect::Kind::unavailable, "",
@@ -219,25 +230,30 @@ void LossForecast::explain_outage(const Plan& last, Failover& failover) const {
   const Blocked* blocked = find_by(last.blocked, &Blocked::instance, effect.instance);
   const Reason reason = blocked ? blocked->reason : Reason{{}, "its failover cannot be predicted"};
   const HostView* home = find_by(cluster_.hosts, &HostView::id, failover.location->host);
+  const Instance& instance = *failover.location->instance;
+  const std::string late_writes = find_late_write_source(cluster_, instance);
   effect.kind = is_placement_failure(reason.code) ? Kind::no_host : Kind::blocked;
   effect.reason = reason.text;
   if (reason.code == ReasonCode::disk_unavailable) {
     effect.kind = Kind::unavailable;
     effect.reason = describe_missing_disk(*failover.location);
-  } else if (reason.code == ReasonCode::storage_mismatch) {
+  } else if (reason.code == ReasonCode::storage_mismatch ||
+             (!late_writes.empty() && !has_other_host_with_storage(cluster_, instance, home))) {
     effect.kind = Kind::unavailable;
     effect.reason = "no other host is known to have the same storage as " + effect.host;
-  } else if (reason.code == ReasonCode::host_unreachable && effect.is_unguarded && home &&
+  } else if (reason.code == ReasonCode::host_unreachable && effect.needs_power_fencing && home &&
              home->is_loss_assumed && !home->maintenance &&
              home->fencing_status != FencingStatus::proven) {
     const Location& location = *failover.location;
-    const bool has_only_disk =
-        !fails_over(*location.instance) && !needs_replica_host(*location.instance);
+    const bool has_only_disk = !fails_over(instance) && !needs_replica_host(instance);
     effect.kind = has_only_disk ? Kind::unavailable : Kind::blocked;
     effect.reason =
         has_only_disk ? describe_missing_disk(location)
         : with_fence_agent_.contains(home->id)
             ? "a maintenance or a mass failure would keep " + effect.host + " from being fenced"
+        : !late_writes.empty()
+            ? "it would wait for `agentctl host confirm-lost " + effect.host + "`, because " +
+                  late_writes + " does not exclude late writes and the host has no fence agent"
             : "neither a guard nor a fence agent would stop it on " + effect.host;
   }
 }

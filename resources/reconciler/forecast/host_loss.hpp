@@ -31,8 +31,9 @@ struct LossEffect {
   Kind kind = Kind::restart;
   std::string to{};  // The host or the cloud where it restarts; empty if it does not.
   std::string reason{};
-  // The VM keeps running when its host's lease expires. (rule 14: lost and stopped hosts)
-  bool is_unguarded = false;
+  // The VM keeps running when its host's lease expires, or its late writes may still arrive.
+  // (rule 14: lost and stopped hosts)
+  bool needs_power_fencing = false;
   bool uses_standby = false;  // Its standby takes over in place of a boot.
   // Mass-failure protection suspends its failover. The other members say what happens once an
   // administrator has confirmed the loss. (rule 19: mass-failure protection)

@@ -1,14 +1,11 @@
 #include "resources/storage/local/external_disks.hpp"
 
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
-
 #include <cerrno>
 #include <filesystem>
-#include <fstream>
 
 #include "resources/os/disk_lock.hpp"
 #include "resources/os/error.hpp"
+#include "resources/os/mounts.hpp"
 #include "resources/storage/local/disk_format.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
@@ -43,18 +40,6 @@ void require_usable_external_disks(const Instance& instance, const Image& image)
   }
 }
 
-// statfs() does not tell the versions of NFS apart.
-bool is_on_nfs4(const std::string& path) {
-  struct stat status {};
-  if (::stat(path.c_str(), &status) != 0) return false;
-  const std::string device =
-      " " + std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev)) + " ";
-  std::ifstream mounts("/proc/self/mountinfo");
-  // "36 25 0:41 / /mnt rw shared:1 - nfs4 server:/ rw,vers=4.2". Spaces in paths are escaped.
-  for (std::string line; std::getline(mounts, line);) {
-    if (line.contains(device)) return line.contains(" - nfs4 ");
-  }
-  return false;
-}
+bool is_on_nfs4(const std::string& path) { return find_nfs4_options(path).has_value(); }
 
 }  // namespace cierzo

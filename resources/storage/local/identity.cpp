@@ -10,6 +10,7 @@
 
 #include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/os/mounts.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/owner_file.hpp"
 
@@ -129,6 +130,19 @@ std::string identify_block_device(const std::string& number, const IdentityConfi
   const std::string identity =
       number.empty() ? "" : identify_across_hosts(config.sysfs + "/dev/block/" + number, config);
   return identity.empty() ? local_identity + ("device " + number) : identity;
+}
+
+// QEMU's lock outlasts its writes on NFSv4, and on a local file system, which other hosts reach
+// only through this kernel. A declared one may be on a device that they share, such as DRBD.
+bool allows_late_writes(const std::string& source, const IdentityConfig& config) {
+  if (!source.starts_with('/') && source.contains('/')) return true;
+  const fs::path path = fs::path(config.images_directory) / source;
+  std::error_code error;
+  if (fs::is_block_file(path, error)) return true;
+  if (const auto options = find_nfs4_options(path))
+    return recovers_lost_nfs_locks() || !find_lockless_nfs_options(*options).empty();
+  return !is_on_local_file_system(path) || is_declared(path, config.shared) ||
+         is_declared(fs::canonical(path, error), config.shared);
 }
 
 std::string identify_storage(const std::string& source, const IdentityConfig& config) {

@@ -20,6 +20,9 @@ struct IdentityConfig {
 // Implements HostStorage::identify(). It throws nothing, and may run on any thread.
 [[nodiscard]] std::string identify_storage(const std::string& source, const IdentityConfig& config);
 
+// Implements HostStorage::allows_late_writes(). It throws nothing, and may run on any thread.
+[[nodiscard]] bool allows_late_writes(const std::string& source, const IdentityConfig& config);
+
 // The identity of the block device with this number, as "MAJOR:MINOR". A device is known across
 // hosts by its WWID; partitions, loop devices and device-mapper volumes by what they are built on.
 [[nodiscard]] std::string identify_block_device(const std::string& number,

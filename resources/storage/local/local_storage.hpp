@@ -42,6 +42,9 @@ class LocalStorage : public StorageDriver {
     config.mark = mark;
     return identify_storage(source, config);
   }
+  bool allows_late_writes(const std::string& source) override {
+    return source != pool_source && cierzo::allows_late_writes(source, config_);
+  }
 
   void list(DiskInventory& disks) const override {
     // The problems come first, because a class that is mounted meanwhile would look empty.

@@ -64,6 +64,10 @@ struct FakeDisks final : StorageDriver {
 
   Outcome purge(const InstanceName& instance, const std::string& id) override;
   std::string identify(const std::string& source, bool mark) override;
+  // The devices of a SAN.
+  bool allows_late_writes(const std::string& source) override {
+    return source.starts_with("/shared/san/");
+  }
   void list(DiskInventory& disks) const override;
   // All images have the same content, which is empty.
   Image find_image(const std::string&) const override { return {"/dev/null", "raw", {}}; }

@@ -327,6 +327,9 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   void store_retention_ages(const RetentionAges& ages) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
+  [[nodiscard]] bool allows_late_writes(const std::string& source) override {
+    return driver_of(Disk::shared).allows_late_writes(source);
+  }
   void set_owner(const StorageOwner& owner) override;
   [[nodiscard]] Outcome remove_ceph_disk(const InstanceName& name, const RemoveDisk& removal,
                                          const RetentionReason& reason) override;

@@ -2,12 +2,14 @@
 
 import pathlib
 import shutil
+import time
 
 import pytest
 
 from harness import backups, samples
 from harness.network import run
 from harness.replication import Instance
+from harness.vms import qemu_pids
 
 
 @pytest.fixture(name="device")
@@ -43,7 +45,14 @@ def test_the_vm_keeps_its_data_in_a_migration_a_failover_and_a_restore(cluster, 
     assert vm.primary() is not source
     assert vm.shell("cat /proc/sys/kernel/random/boot_id") == boot
 
-    vm.primary().power_cut()
+    lost = vm.primary()
+    assert "does not exclude late writes" in cluster.agentctl(cluster.leader(), "status")
+    lost.power_cut()
+    command = f"agentctl host confirm-lost {lost.name}"
+    cluster.wait_until(lambda: command in vm.row()["reason"], 60, "the VM names the command")
+    time.sleep(15)  # A VM on other shared storage would have failed over by now.
+    assert "late writes" in vm.row()["reason"] and vm.name not in qemu_pids()
+    cluster.agentctl(cluster.leader(), *command.split()[1:], "--yes")
     assert vm.shell("cat /data/mark") == "kept"
     assert device.is_block_device()
     assert not list(pathlib.Path("/dev").glob(f"{device.resolve().name}.*"))

@@ -1,5 +1,6 @@
 // Tests how a host identifies the storage behind a path.
 #include "resources/storage/local/identity.hpp"
+#include "resources/os/mounts.hpp"
 
 #include <gtest/gtest.h>
 
@@ -48,6 +49,16 @@ TEST_F(StorageIdentity, a_file_is_the_same_under_all_its_names) {
   EXPECT_EQ(identify_storage("a.raw", config_), identity);
   EXPECT_NE(file("nfs/b.raw"), identity);
   EXPECT_EQ(file("nfs/missing.raw"), "");
+}
+
+TEST_F(StorageIdentity, only_storage_with_working_locks_excludes_late_writes) {
+  EXPECT_FALSE(allows_late_writes("a.raw", config_));
+  EXPECT_TRUE(allows_late_writes("/proc/version", config_)) << "an unknown file system";
+  EXPECT_TRUE(allows_late_writes("volume:san/db", config_));
+  config_.shared = {root_ / "nfs"};
+  EXPECT_TRUE(allows_late_writes("a.raw", config_));
+  EXPECT_TRUE(find_lockless_nfs_options("rw,vers=4.2,hard,softreval,local_lock=none").empty());
+  EXPECT_EQ(find_lockless_nfs_options("rw,vers=4.2,soft"), std::vector<std::string>{"soft"});
 }
 
 TEST_F(StorageIdentity, aliases_are_found_without_creating_a_marker) {

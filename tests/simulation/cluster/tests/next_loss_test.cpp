@@ -84,6 +84,23 @@ TEST_F(NextLoss, needs_a_guard_or_a_fence_agent) {
       "would stop it on node2)");
 }
 
+TEST_F(NextLoss, on_a_san_needs_a_fence_agent_or_a_confirmation) {
+  ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, 20s));
+  (void)cluster.apply(HostId{1},
+                      "generic: {crm: {ensure: running, pool: [node2, node3], disk_mode: shared, "
+                      "vm: {ip: 10.1.0.10, image: /shared/san/lun0}}}");
+  cluster.run_for(20s);
+  expect_state(
+      "at_risk if node2 were lost, crm-vm-1 would stay down (it would wait for `agentctl host "
+      "confirm-lost node2`, because /shared/san/lun0 does not exclude late writes");
+  cluster.inject(fault::PowerCut{HostId{2}});
+  cluster.run_for(2min);
+  EXPECT_NE(cluster.host_of_vm({"crm-vm-1"}), HostId{3});
+  ask<api::ApplyAnswer>("/v1/hosts/confirm-lost", R"({"hosts":["node2"]})");
+  cluster.run_for(20s);
+  EXPECT_EQ(cluster.host_of_vm({"crm-vm-1"}), HostId{3});
+}
+
 TEST_F(NextLoss, is_not_survived_in_maintenance) {
   declare(", stateful: false");
   expect_state("safe");
