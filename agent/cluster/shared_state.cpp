@@ -1,5 +1,6 @@
 #include "agent/cluster/shared_state.hpp"
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "agent/cluster/catalog_view.hpp"
@@ -63,6 +64,12 @@ InstanceAddresses addresses_of_record(const api::SharedState::Instance& instance
 }
 
 }  // namespace
+
+bool ApiToken::expires_soon(std::int64_t now) const {
+  constexpr std::int64_t day = std::int64_t{24} * 3600;
+  const std::int64_t lifetime = expires_at - created_at;
+  return lifetime > day && now < expires_at && expires_at - now <= std::min(lifetime / 4, 21 * day);
+}
 
 std::string encode_api_token(const ApiToken& token) {
   return token_record(token).SerializeAsString();

@@ -30,6 +30,9 @@ struct ApiToken {
   [[nodiscard]] bool has_expired(std::int64_t now) const {
     return expires_at != 0 && now >= expires_at;
   }
+  // True in the last quarter of its lifetime, but for at most three weeks. A token for a day or
+  // less is meant to lapse.
+  [[nodiscard]] bool expires_soon(std::int64_t now) const;
   bool operator==(const ApiToken&) const = default;
 };
 
@@ -65,7 +68,7 @@ struct SharedState {
 [[nodiscard]] SharedState decode_shared_state(const std::string& text);
 [[nodiscard]] std::string shared_state_digest(const std::string& text);
 
-// Returns the hosts' addresses and the agents' ports, which the packet filter protects from guests.
+// Returns the addresses and the agents' ports that the packet filter protects from guests.
 [[nodiscard]] ProtectedHosts protected_hosts(const election::Members& members,
                                              const SharedState& state);
 

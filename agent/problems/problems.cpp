@@ -501,6 +501,14 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     found.back().hint = "it is retried; check it with: agentctl notify test " + target.name();
     found.back().remedies = {{"test_notification", {target.name()}}};
   }
+  for (const api::ExpiringTokenRow& token : view.expiring_tokens()) {
+    found.push_back(titled("token/" + token.name(), "API token " + token.name() + " expires soon",
+                           "it is valid until " + token.expires_at()));
+    found.back().hint =
+        "give its clients a new one from `agentctl token create`, then run: agentctl token "
+        "revoke " +
+        token.name();
+  }
   for (const api::ControllerFailureRow& row : view.failing_controllers()) {
     found.push_back(
         titled("controller/" + row.name(), row.name() + " has an internal error", row.error()));

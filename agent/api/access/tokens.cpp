@@ -10,7 +10,8 @@ namespace cierzo::api {
 namespace {
 
 constexpr std::size_t api_tokens_max = 256, token_resources_max = 64;
-constexpr double token_seconds_max = 100.0 * 365 * 24 * 3600;
+constexpr double default_token_seconds = 365.0 * 24 * 3600,
+                 token_seconds_max = 100 * default_token_seconds;
 
 ApiTokenRow token_row(const ApiToken& token, std::int64_t now) {
   ApiTokenRow row;
@@ -67,7 +68,8 @@ void create_token(const Call& call, Leader& leader, const ApiTokenRequest& reque
     return call.answer(refused("there are too many tokens", {}, "see: agentctl token list"));
   const std::string secret = "cierzo_" + call.host.random_secret();
   const std::int64_t now = leader.wall_seconds();
-  const auto seconds = static_cast<std::int64_t>(request.ttl_seconds());
+  const auto seconds = static_cast<std::int64_t>(request.has_ttl_seconds() ? request.ttl_seconds()
+                                                                           : default_token_seconds);
   const ApiToken token{request.name(),
                        request.role(),
                        sha256(secret),

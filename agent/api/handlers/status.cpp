@@ -53,6 +53,12 @@ StatusView status_without_resources(const Call& call, Leader* leader) {
       row.set_name(name);
       row.set_error(delivery.error);
     }
+    for (const ApiToken& token : leader->tokens()) {
+      if (!token.expires_soon(leader->wall_seconds())) continue;
+      ExpiringTokenRow& row = *view.add_expiring_tokens();
+      row.set_name(token.name);
+      row.set_expires_at(format_wall_time(token.expires_at));
+    }
     for (const auto& [name, error] : leader->failing_controllers()) {
       ControllerFailureRow& row = *view.add_failing_controllers();
       row.set_name(name);
@@ -82,6 +88,7 @@ void keep_scope(const Identity& identity, StatusView& view) {
       rows.end());
   view.clear_clouds();
   view.clear_failing_notify_targets();
+  view.clear_expiring_tokens();
   view.clear_failover_capacity();
   for (HostRow& host : *view.mutable_hosts()) {
     host.clear_reason();

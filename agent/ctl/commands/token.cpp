@@ -12,7 +12,7 @@ namespace {
 
 struct TokenOptions {
   std::string name, role = "reader";
-  std::uint64_t seconds = 0;
+  std::uint64_t seconds = std::uint64_t{365} * 24 * 3600;
   std::vector<std::string> resources;
 };
 
@@ -90,7 +90,7 @@ std::vector<Option> declare_token_create(TokenOptions& options) {
               .show_default("reader"),
           Option("--ttl TIME", &options.seconds, "Lifetime of the token, or off for no limit")
               .accept_time_or_off()
-              .show_default("off"),
+              .show_default("365d"),
           Option("--resource NAME", &options.resources, "Limit the token to this resource")};
 }
 

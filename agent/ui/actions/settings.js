@@ -177,8 +177,8 @@ export const settings_actions = {
         field_row(choice("role", "Role", ["reader", "operator", "admin"]),
                   choice("ttl_seconds", "Lifetime",
                          [
-                           [0, "No limit"], [day, "1 day"], [30 * day, "30 days"],
-                           [90 * day, "90 days"], [365 * day, "1 year"]
+                           [365 * day, "1 year"], [90 * day, "90 days"], [30 * day, "30 days"],
+                           [day, "1 day"], [0, "No limit"]
                          ])),
         input("resources", "Only for these resources (optional)")
       ],

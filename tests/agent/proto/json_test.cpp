@@ -53,6 +53,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0,"failing_controllers":[],"overdue_maintenance":[],)"
+      R"("expiring_tokens":[],)"
       R"("format_level":0,"possible_format_level":0})");
 }
 
@@ -69,6 +70,7 @@ TEST(CodecApi, WritesAMissingLeaderAsNull) {
       R"("failover_capacity":"","failover_capacity_code":"",)"
       R"("shutdown":"","clouds":[],"clock_problem":"","failing_notify_targets":[],)"
       R"("problems":[],"failover_hosts":0,"failing_controllers":[],"overdue_maintenance":[],)"
+      R"("expiring_tokens":[],)"
       R"("format_level":0,"possible_format_level":0})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
