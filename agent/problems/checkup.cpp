@@ -506,6 +506,27 @@ void check_certificates(const Checkup& checkup, const Findings& found) {
   }
 }
 
+void check_fencing(const Checkup& checkup, const Findings& found) {
+  for (const std::string& text : checkup.manual_failovers)
+    found.add(Severity::warning, {}, text, manual_failover_advice);
+}
+
+void check_backups(const Checkup& checkup, const Findings& found) {
+  const std::vector<std::string>& names = checkup.without_backup;
+  if (names.empty()) return;
+  found.add(Severity::warning, {},
+            abbreviate_names(names) + (names.size() == 1 ? " has" : " have") +
+                " stateful VMs, but no scheduled backup",
+            "add `backup` with a schedule to the manifest; see docs/guides/backups.md");
+}
+
+void check_notifications(const Checkup& checkup, const Findings& found) {
+  if (!checkup.lacks_notify_target) return;
+  found.add(Severity::warning, {},
+            "the cluster has no notification target, so it reports a failure to nobody",
+            "add one; see: agentctl notify add --help");
+}
+
 constexpr struct {
   const char* name;
   void (*run)(const Checkup&, const Findings&);  // If null, the probe's error is a warning.
@@ -527,10 +548,13 @@ constexpr struct {
     {"sync", check_syncs, "check the disk of the state directory with dmesg and df"},
     {"space", check_space, "check the mounts of the directories `state` and `images`"},
     {"nfs", nullptr,
-     "if VMs have their disks there, use NFSv4 with its default settings, because a fenced host "
-     "can otherwise damage them"},
+     "if VMs have their disks there, use NFSv4 with its default settings, because they "
+     "otherwise fail over only after power fencing"},
+    {"fencing", check_fencing},
     {"clocks", check_clocks},
     {"certificates", check_certificates},
+    {"backups", check_backups},
+    {"notifications", check_notifications},
 };
 
 }  // namespace

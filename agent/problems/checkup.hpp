@@ -30,6 +30,10 @@ struct Checkup {
   election::Timing timing{};
   std::optional<std::string> no_leader{};  // Why there is none.
   std::string clock_problem{};
+  // Only the leader knows the rest.
+  std::vector<std::string> manual_failovers{};  // describe_manual_failover()
+  std::vector<std::string> without_backup{};    // The stateful resources without a schedule.
+  bool lacks_notify_target = false;
 };
 
 // Hosts with the same finding share a row.

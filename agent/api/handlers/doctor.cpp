@@ -1,4 +1,5 @@
 // The checks of `agentctl doctor`, and the logs for its bug report.
+#include "agent/api/handlers/host_loss.hpp"
 #include "agent/api/route_table.hpp"
 #include "agent/api/views/hosts_view.hpp"
 #include "agent/api/views/status_view.hpp"
@@ -15,6 +16,7 @@ problems::Checkup assemble_checkup(const Call& call, const doctor::Service::Answ
   problems::Checkup checkup{.timing = call.cluster.timing(),
                             .clock_problem = status.clock_problem()};
   if (leader == nullptr) checkup.no_leader = status.no_leader();
+  checkup.lacks_notify_target = leader && notify_target_records(call.cluster.committed()).empty();
   for (const HostRow& row : status.hosts()) {
     const HostId id{row.id()};
     checkup.hosts.push_back({row, answers.contains(id), value_or(answers, id)});
@@ -39,6 +41,19 @@ problems::Checkup assemble_checkup(const Call& call, const doctor::Service::Answ
   return checkup;
 }
 
+void add_resources(const ClusterState& cluster, const std::set<HostId>& with_fence_agent,
+                   problems::Checkup& checkup) {
+  for (const DesiredResource* desired : cluster.declared()) {
+    const Resource& resource = *desired->resource;
+    if (resource.ensure == Ensure::absent || resource.temporary) continue;
+    if (auto text = describe_manual_failover(cluster, *desired, with_fence_agent); !text.empty())
+      checkup.manual_failovers.push_back(std::move(text));
+    const bool has_schedule = resource.backup && resource.backup->every > 0;
+    if (!has_schedule && std::ranges::any_of(desired->instances, &Instance::stateful))
+      checkup.without_backup.push_back(resource.name.value);
+  }
+}
+
 ApiResponse lacks_doctor() { return not_found("this agent cannot check hosts"); }
 
 }  // namespace
@@ -46,9 +61,14 @@ ApiResponse lacks_doctor() { return not_found("this agent cannot check hosts"); 
 void run_checkup(const Call& call) {
   if (call.doctor == nullptr) return call.answer(lacks_doctor());
   const auto done = call.guard([call](const doctor::Service::Answers& answers) {
-    answer_computed(call, Lane::status, [checkup = assemble_checkup(call, answers)] {
-      return ApiResponse{200, to_json(problems::judge_checkup(checkup))};
-    });
+    const Leader* leader = call.cluster.active_leader();
+    answer_computed(call, Lane::status,
+                    [checkup = assemble_checkup(call, answers),
+                     cluster = leader ? leader->cluster() : ClusterState{},
+                     facts = failover_facts(call)]() mutable {
+                      add_resources(cluster, facts.with_fence_agent, checkup);
+                      return ApiResponse{200, to_json(problems::judge_checkup(checkup))};
+                    });
   });
   if (!call.doctor->measure(call.cluster.members(), done)) call.answer(too_busy());
 }
