@@ -42,6 +42,7 @@
 #include "resources/desired/expand.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/references.hpp"
+#include "resources/desired/secrets.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
@@ -250,6 +251,7 @@ struct Admission {
     if (const std::string problem = check_address_count(); !problem.empty())
       made.errors.push_back(problem);
     if (!forbidden.empty() || !made.errors.empty()) return;
+    if (identity.role < Role::operating) ignore_secrets(warnings);
     admit_labs(requested, desired, now, errors, warnings);
     made = declared(requested, desired, addresses, cluster, generate_secret,
                     IdentityScope(cluster, upcoming, cluster_id));
@@ -276,6 +278,21 @@ struct Admission {
       questions.requirements.merge(route_requirements_of(resource));
       if (!identity.resources.empty() && !questions.disks.empty())
         questions.sources.merge(list_files_read_by_vms(resource, allowed));
+    }
+  }
+
+  // Gives each resource its stored secrets, so that no part of a plan can confirm a guessed one.
+  void ignore_secrets(std::vector<std::string>& warnings) {
+    for (Resource& resource : requested.resources) {
+      const DesiredResource* stored = desired.find(resource.name);
+      if (!stored) continue;
+      if (hide_secrets(resource) != resource)
+        warnings.push_back(resource.name.value + ": only an operator's plan compares secrets");
+      copy_secrets(*stored->resource, resource);
+      // The console passwords of templates remain.
+      if (Resource hidden = hide_secrets(resource);
+          restore_hidden_secrets(hidden, stored->resource.get()).empty())
+        resource = std::move(hidden);
     }
   }
 
