@@ -19,6 +19,7 @@
 #include <mutex>
 #include <utility>
 
+#include "resources/common/script_output.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo::log {
@@ -186,7 +187,7 @@ void write(Level level, std::string_view message, const Fields& fields,
   if (level < s.least) return;
   const std::int64_t suppressed = admit(s.buckets[{at.file_name(), at.line()}], Clock::now());
   if (suppressed < 0) return;
-  std::string line = one_line(message);
+  std::string line = one_line(hide_output(message));
   if (suppressed > 0) line += " (" + std::to_string(suppressed) + " similar lines were suppressed)";
   if (s.unwritten > 0) {
     line += " (" + std::to_string(s.unwritten) +

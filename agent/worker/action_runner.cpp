@@ -10,6 +10,7 @@
 
 #include "monitor/health/reply_judge.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/scripts.hpp"
 #include "resources/providers/snapshots.hpp"
@@ -634,7 +635,7 @@ void ActionRunner::begin(const SetHealthChecks& checks) {
 }  // namespace
 
 Outcome script_failure_outcome(const GuestProgress& progress, Duration limit) {
-  const std::string printed = brief(progress.last_lines);
+  const std::string printed = quote_output(brief(progress.last_lines));
   const std::string output = printed.empty() ? "no output" : printed;
   if (was_killed(progress)) {
     return {FailureKind::timeout, "killed (time limit " + format_duration(limit) + "): " + output};

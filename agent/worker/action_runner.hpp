@@ -79,7 +79,7 @@ struct ActionContext {
   bool in_cloud = false;  // The guest is a cloud instance behind this host's gateway.
 };
 
-// Returns a failure such as "exit status 1: port 80 is in use". The text goes into reports, so it
+// Returns a failure such as "exit status 1: ‹port 80 is in use›". The text goes into reports, so it
 // is one short line. The full output stays in the guest.
 [[nodiscard]] Outcome script_failure_outcome(const GuestProgress& progress, Duration limit);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
+#include "resources/common/script_output.hpp"
 
 namespace cierzo {
 namespace {
@@ -125,7 +126,8 @@ std::vector<EventsKnown> EventLog::known() const {
 bool is_about(const Event& event, const std::string& name,
               const std::vector<std::string>& resources,
               const std::map<std::string, std::string>& owners) {
-  if (event.subject == name || names(event.message, name)) return true;
+  // A search must not tell a reader what a script has printed.
+  if (event.subject == name || names(hide_output(event.message), name)) return true;
   if (const auto owner = owners.find(event.subject); owner != owners.end())
     return owner->second == name;
   if (const auto owner = owners.find(name);

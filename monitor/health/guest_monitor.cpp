@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "resources/common/lookup.hpp"
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
 
@@ -253,7 +254,7 @@ void GuestMonitor::run_check(const RoleCheck& check) {
 void GuestMonitor::handle_check_result(const RoleName& role, const GuestProgress& progress,
                                        Time sent) {
   Checks::Result result;
-  result.text = brief(progress.last_lines);
+  result.text = quote_output(brief(progress.last_lines));
   if (!progress.outcome.ok() || !progress.finished) {
     result.kind = Checks::Result::Kind::unanswered;
     result.text = "the guest is not responding: " + progress.outcome.text;

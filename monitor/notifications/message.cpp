@@ -9,6 +9,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/base64.hpp"
 #include "resources/common/json.hpp"
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo::notify {
@@ -17,7 +18,8 @@ namespace {
 constexpr std::size_t line_bytes_max = 1000, title_bytes_max = 200, listed_max = 20;
 constexpr std::size_t base64_line_bytes = 76;
 
-std::string one_line(const std::string& text) {
+std::string one_line(const std::string& whole) {
+  const std::string text = hide_output(whole);
   std::string line = strip_control_characters(std::string_view(text).substr(0, line_bytes_max));
   std::ranges::replace(line, '\n', ' ');
   return text.size() > line_bytes_max ? line + "..." : line;

@@ -6,6 +6,7 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/utf8.hpp"
+#include "resources/common/script_output.hpp"
 
 namespace cierzo {
 namespace {
@@ -15,7 +16,8 @@ std::string cut(std::string_view line) {
   std::size_t end = brief_line_bytes;
   // Do not split a UTF-8 character.
   while (end > 0 && (static_cast<unsigned char>(line[end]) & 0xc0) == 0x80) --end;
-  return std::string(line.substr(0, end)) + "...";
+  line = line.substr(0, end);
+  return std::string(line).append("...").append(ends_within_output(line) ? output_end : "");
 }
 
 // Returns the end of the escape sequence that starts at `at`.

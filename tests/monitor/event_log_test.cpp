@@ -41,6 +41,7 @@ TEST(EventLog, FiltersByName) {
   EXPECT_TRUE(about("my-web-server-1", "start my-web-server-1 on node2: declared", "node2"));
   EXPECT_FALSE(about("my-web-server-1", "start my-web-server-1 on node21: declared", "node2"));
   EXPECT_TRUE(about("node2", "anything", "node2"));
+  EXPECT_FALSE(about("my-web-server-1", "exit status 1: ‹bad password hunter2›", "hunter2"));
   EXPECT_TRUE(about("", "nothing is replaced: look at node2.", "node2"));
 }
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "resources/common/script_output.hpp"
+
 namespace cierzo::api {
 namespace {
 
@@ -146,7 +148,9 @@ class Gateway::Exchange : public ConsoleClient, public std::enable_shared_from_t
         deps_.send({Kind::long_poll, id_});
     }
     deps_.handler({request_.method, request_.target, std::move(body), {}, *identity},
-                  [weak = weak_from_this()](ApiResponse response) {
+                  [weak = weak_from_this(), role = identity->role](ApiResponse response) {
+                    if (role < Role::operating)
+                      response.body = hide_output_in_strings(response.body);
                     if (const auto self = weak.lock()) self->respond(std::move(response));
                   });
   }
@@ -159,7 +163,12 @@ class Gateway::Exchange : public ConsoleClient, public std::enable_shared_from_t
   }
 
   void send_event(const EventStream::Text& text) {
-    if (std::holds_alternative<ApiResponse>(authorize(request_.authorization))) return close();
+    const Authorization client = authorize(request_.authorization);
+    if (std::holds_alternative<ApiResponse>(client)) return close();
+    if (std::get<Identity>(client).role < Role::operating && text->contains(output_begin)) {
+      gateway_.last_event_.reset();
+      return deps_.send({Kind::event, id_, {hide_output_in_strings(*text)}});
+    }
     const bool is_repeated = std::exchange(gateway_.last_event_, text).lock() == text;
     deps_.send({Kind::event, id_, {is_repeated ? std::string() : *text}});
   }

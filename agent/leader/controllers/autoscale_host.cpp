@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -28,7 +29,8 @@ ProgramCount run_scaling_program(const std::string& directory, const std::string
   if (result.timed_out) {
     return {{}, path + " was killed after " + format_duration(scaling_program_limit)};
   }
-  const std::string printed = result.output.empty() ? "no output" : brief(result.output);
+  const std::string printed =
+      result.output.empty() ? "no output" : quote_output(brief(result.output));
   if (!result.ok) {
     return {{},
             path + " failed with exit status " + std::to_string(result.status) + ": " + printed};

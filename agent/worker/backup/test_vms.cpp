@@ -5,6 +5,7 @@
 
 #include "agent/runtime/clock.hpp"
 #include "agent/worker/checks/socket_probe.hpp"
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/guest_needs.hpp"
@@ -66,7 +67,7 @@ class Verifier {
     if (!end.outcome.ok()) return end.outcome.text;
     if (end.exit_code == 0) return {};
     return "exit status " + std::to_string(end.exit_code) + ": " +
-           (end.last_lines.empty() ? "no output" : brief(end.last_lines));
+           (end.last_lines.empty() ? "no output" : quote_output(brief(end.last_lines)));
   }
 
   std::string require(const InstanceName& name, const std::string& what,

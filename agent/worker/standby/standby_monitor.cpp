@@ -2,6 +2,7 @@
 
 #include "agent/worker/action_runner.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/type.hpp"
 
@@ -105,7 +106,8 @@ void StandbyMonitor::run_standby_script(Watched& watched) {
           watched.standby.state = Standby::State::ready;
           watched.was_ready = true;
         } else {
-          fail(watched, "its guest cannot be prepared: " + brief(progress.last_lines));
+          fail(watched,
+               "its guest cannot be prepared: " + quote_output(brief(progress.last_lines)));
         }
         owner_.report_soon();
       }));

@@ -1,5 +1,6 @@
 #include "resources/reconciler/steps/guest_boot.hpp"
 
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/boot_secrets.hpp"
 #include "resources/guest/cloud_init_result.hpp"
@@ -9,7 +10,7 @@ namespace cierzo::reconciler {
 namespace {
 
 std::string quote_guest(const Instance& instance, const std::string& output) {
-  return redact_user_data(output, instance.cloud_init.user_data.reveal());
+  return quote_output(redact_user_data(output, instance.cloud_init.user_data.reveal()));
 }
 
 std::string advise_on_boot(const Subject& s) {

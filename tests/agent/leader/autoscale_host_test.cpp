@@ -26,10 +26,10 @@ TEST(ScalingProgram, ReadsJsonAndPrintsACount) {
   for (const std::string word : {"NaN", "-1", "2.5", "99999999999", "3 4"}) {
     const ProgramCount result = run_as_program("echo " + word);
     EXPECT_EQ(result.count, std::nullopt);
-    EXPECT_EQ(result.error, "p must print a count from 0 to 9999, but printed: " + word);
+    EXPECT_EQ(result.error, "p must print a count from 0 to 9999, but printed: ‹" + word + "›");
   }
   EXPECT_EQ(run_as_program("seq 9999").count, std::nullopt) << "its output was cut";
-  EXPECT_EQ(run_as_program("echo 0; exit 3").error, "p failed with exit status 3: 0");
+  EXPECT_EQ(run_as_program("echo 0; exit 3").error, "p failed with exit status 3: ‹0›");
 }
 
 TEST(ScalingProgram, MustBeExecutableAndSafeFromOtherUsers) {

@@ -42,7 +42,7 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
                        {1, "port 80 is closed", 10ms});
   ASSERT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].health == Health::failing; }, 20s));
-  EXPECT_EQ(seen()->roles[RoleName{"app"}].error, "port 80 is closed");
+  EXPECT_EQ(seen()->roles[RoleName{"app"}].error, "‹port 80 is closed›");
 }
 
 // A role's load is unknown before its start and after a failed metrics script.

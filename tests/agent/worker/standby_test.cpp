@@ -61,7 +61,7 @@ TEST_F(StandbyWorker, a_standby_that_cannot_be_prepared_gives_way_to_a_boot) {
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {1, "cloud-init has failed"});
   boot_standby();
   EXPECT_EQ(worker_->report().standbys.at(0).error,
-            "its guest cannot be prepared: cloud-init has failed");
+            "its guest cannot be prepared: ‹cloud-init has failed›");
   take_over();
   EXPECT_TRUE(running());
   EXPECT_EQ(std::ranges::count(provider_.calls(), "take_over shop-app-1"), 0);
@@ -101,7 +101,8 @@ TEST_F(StandbyWorker, a_dead_standby_is_reported_until_it_is_removed) {
 TEST_F(StandbyWorker, a_script_that_fails_or_hangs_leaves_the_standby_ready) {
   boot_standby();
   prepare(2, "first", {3, "no such file"});
-  EXPECT_EQ(reported().script_error, "prepare_standby of app failed: exit status 3: no such file");
+  EXPECT_EQ(reported().script_error,
+            "prepare_standby of app failed: exit status 3: ‹no such file›");
   prepare(3, "second", {0, "", 1h});
   EXPECT_TRUE(reported().has_pending_scripts);
   EXPECT_EQ(reported().script_error, "");

@@ -223,7 +223,7 @@ def test_a_guest_that_someone_else_froze_is_reported_and_left_frozen(cluster, st
 
 def test_a_failing_pre_backup_script_fails_the_backup(cluster, store):
     store.shell("touch /run/refuse")
-    assert "vm-pre-backup failed: exit status 3: no lock" in failure(cluster, "create", "db")
+    assert "vm-pre-backup failed: exit status 3: ‹no lock›" in failure(cluster, "create", "db")
     assert "no lock" in cluster.agentctl(cluster.leader(), "status")
     store.shell("rm /run/refuse")
 

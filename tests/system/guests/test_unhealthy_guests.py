@@ -181,14 +181,14 @@ def test_a_failing_start_script_is_reported_with_status_output_and_next_retry(cl
     cluster.wait_for_row("failing", {
         "state": "failed",
         "reason": r"start script of failing failed \d times, retrying in \d+ s: exit status 7: "
-                                     "cannot open the till$"})
+                                     "‹cannot open the till›$"})
 
 
 def test_a_hanging_start_script_is_killed_with_its_children(cluster):
     cluster.wait_for_row("hanging", {
         "state": "failed",
         "reason": r"start script of hanging failed \d times, retrying in \d+ s: killed \(time "
-                  r"limit 3 s\): waits for the till$"})
+                  r"limit 3 s\): ‹waits for the till›$"})
     hanging = cluster.inside("hanging")
     cluster.wait_until(lambda: hanging.shell("grep -ls 432[1] /proc/[0-9]*/cmdline")[1] == ""
                        or None, 30,

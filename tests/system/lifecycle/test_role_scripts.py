@@ -111,7 +111,7 @@ def test_repeated_start_failures_open_a_circuit_breaker_that_survives_a_restart(
     assert failed_row["state"] == "failed"
     assert failed_row["reason"].startswith(
         f"the circuit breaker of faulty is open: start script failed {TRIES} times: "
-        "exit status 3: the safe is locked"), failed_row["reason"]
+        "exit status 3: ‹the safe is locked›"), failed_row["reason"]
     assert failed_row["reason"].endswith("agentctl retry shop/shop-faulty-1")
     failing = inside(cluster, "shop-faulty-1")
     cluster.restart_agent(failing.host, signal.SIGKILL)  # The agent loses its in-memory counters.
