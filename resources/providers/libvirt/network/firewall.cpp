@@ -52,8 +52,7 @@ void save_filter_rules(const std::string& file, const FilterInput& input) {
 }
 
 std::string describe_failure(const ProgramResult& result) {
-  if (result.timed_out) return "nft timed out";
-  return "nft failed" + (result.output.empty() ? "" : ": " + brief(result.output));
+  return "nft failed: " + (result.timed_out ? "it timed out" : brief(result.output));
 }
 
 bool is_cloud_gateway() {
