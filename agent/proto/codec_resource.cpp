@@ -182,6 +182,7 @@ void describe(Table<BackupPolicy>& table) {
   table.add("roles", &BackupPolicy::roles);
   table.add("at", &BackupPolicy::at);
   table.add("time_zone", &BackupPolicy::time_zone);
+  table.add("exclude", &BackupPolicy::exclude);
 }
 
 void describe(Table<PreviousSettings>& table) {

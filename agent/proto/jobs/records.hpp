@@ -24,7 +24,9 @@ using JobRecords = std::map<std::string, jobs::Job>;  // By ID.
   return "selftest/" + resource;
 }
 [[nodiscard]] inline std::string task_id(const jobs::Job& job, int part) {
-  return job.id() + "." + std::to_string(part);
+  // The hosts still know the tasks of a repeated backup's earlier attempt.
+  const bool is_repeated = job.backup().repeats() > 0;
+  return (is_repeated ? job.backup().id() : job.id()) + "." + std::to_string(part);
 }
 
 [[nodiscard]] inline bool has_ended(jobs::State state) {

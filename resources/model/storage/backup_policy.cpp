@@ -39,6 +39,7 @@ std::string to_string(const BackupPolicy& policy) {
     text += std::string(", ") + keep_rule_names[i] + " " + std::to_string(policy.keep[i]);
   }
   for (const RoleName& role : policy.roles) text += ", role " + role.value;
+  for (const std::string& pattern : policy.exclude) text += ", without " + pattern;
   return text;
 }
 

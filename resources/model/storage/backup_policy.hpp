@@ -27,6 +27,8 @@ struct BackupPolicy {
   // Times of day for parse_weekly_time(). With them, `every` is the longest time between two.
   std::vector<std::string> at{};
   std::string time_zone{};  // The time zone of `at`, as a name of the IANA database.
+  // Shell patterns for the disks of domain templates that the backups are meant to lack.
+  std::vector<std::string> exclude{};
   bool operator==(const BackupPolicy&) const = default;
 };
 
