@@ -1,6 +1,7 @@
 #include "resources/backup/policy.hpp"
 
 #include <fmt/core.h>
+#include <fnmatch.h>
 
 #include <algorithm>
 
@@ -65,6 +66,21 @@ bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles) {
   if (roles.empty()) return instance.stateful || !storage_traits(instance.disk).managed;
   return std::ranges::any_of(instance.roles,
                              [&](const RoleName& role) { return roles.contains(role); });
+}
+
+// Such a disk keeps its data even if the role is stateless, so only `roles` leaves a role out.
+std::set<std::string> find_unsaved_disks(const Instance& instance, const BackupPolicy& policy) {
+  std::set<std::string> sources;
+  if (!policy.roles.empty() && !is_backed_up(instance, policy.roles)) return sources;
+  for (const ExternalDisk& disk : instance.external_disks) {
+    const auto matches = [&](const std::string& pattern) {
+      return pattern == disk.source || ::fnmatch(pattern.c_str(), disk.source.c_str(), 0) == 0;
+    };
+    if (disk.source != pool_source && disk.source != instance.image &&
+        std::ranges::none_of(policy.exclude, matches))
+      sources.insert(disk.source);
+  }
+  return sources;
 }
 
 std::set<RoleName> roles_without_scheduled_backup(const DesiredResource& desired) {

@@ -10,6 +10,9 @@
 
 namespace cierzo {
 
+// The format level for `backup.exclude`, for backups that lack a VM, and for repeated backups.
+inline constexpr std::uint32_t incomplete_backups_level = 2;
+
 // True for a name of at most 40 letters, digits, hyphens and underscores.
 [[nodiscard]] bool is_repository_name(const std::string& name);
 // Converts a directory, an SFTP or an S3 address to restic's form, or sets `error`.
@@ -23,6 +26,10 @@ inline constexpr const char* rest_password_key = "RESTIC_REST_PASSWORD";
 
 // True when a backup has the instance's disks.
 [[nodiscard]] bool is_backed_up(const Instance& instance, const std::set<RoleName>& roles);
+// Returns the writable disks of the instance's template that the policy does not exclude. No backup
+// has them.
+[[nodiscard]] std::set<std::string> find_unsaved_disks(const Instance& instance,
+                                                       const BackupPolicy& policy);
 // Returns the first role of each stateful instance that no scheduled backup covers.
 [[nodiscard]] std::set<RoleName> roles_without_scheduled_backup(const DesiredResource& desired);
 

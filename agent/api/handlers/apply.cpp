@@ -681,6 +681,10 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
   if (admission.data_refusal) return *admission.data_refusal;
   if (!admission.made.errors.empty())
     return failure(admission.is_not_found ? 404 : 409, refusal, {}, admission.made.errors);
+  for (const DesiredResource& desired : admission.made.resources) {
+    if (const std::string why = why_policy_needs_upgrade(catalog, *desired.resource); !why.empty())
+      return refused(refusal, {why});
+  }
   if (admission.measures_cost) {
     const std::string cost = find_excessive_cost(admission.cluster, admission.made.resources);
     if (!cost.empty()) return refused(refusal, {cost});

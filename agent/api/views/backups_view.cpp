@@ -5,6 +5,7 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/local_time.hpp"
 #include "agent/worker/storage_monitor.hpp"
+#include "election/catalog/format_level.hpp"
 #include "manifests/join.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
@@ -128,6 +129,15 @@ std::string missing_repository(const BackupRecords& records, const Resource& res
   return resource.name.value + " is not backed up, because there is no repository " +
          policy->repository + "; add it with: agentctl backup repo add " + policy->repository +
          " URL";
+}
+
+std::string why_policy_needs_upgrade(const election::Catalog& catalog, const Resource& resource) {
+  if (!resource.backup || resource.backup->exclude.empty() ||
+      election::format_level(catalog) >= incomplete_backups_level)
+    return {};
+  return resource.name.value +
+         ": `backup.exclude` needs a higher format level; upgrade all hosts, and run: agentctl "
+         "cluster upgrade";
 }
 
 std::string describe_age(double seconds) {

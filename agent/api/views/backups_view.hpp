@@ -19,6 +19,10 @@ void add_backup_summaries(const Leader& leader, std::int64_t now,
 [[nodiscard]] std::string missing_repository(const BackupRecords& records,
                                              const Resource& resource);
 
+// Returns why the cluster's format level cannot store the resource's policy, or an empty string.
+[[nodiscard]] std::string why_policy_needs_upgrade(const election::Catalog& catalog,
+                                                   const Resource& resource);
+
 // Returns "3 h old" or "5 days old".
 [[nodiscard]] std::string describe_age(double seconds);
 

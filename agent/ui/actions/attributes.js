@@ -244,7 +244,7 @@ export const attribute_actions = {
                     field("time_zone", "Time zone", "UTC")),
           field_row(["last", "hourly", "daily", "weekly", "monthly", "yearly"].map(
             (period) => field("keep." + period, "Keep " + period))),
-          field("verify", "Verify the newest backup every", "off")
+          field("verify", "Verify the newest backup every", "weekly, or off")
         ],
         body: (values) => ({values: values["backup.repo"] ? values : {backup: ""}}),
         // Other numbers can remove backups.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "manifests/ascii.hpp"
+#include "manifests/join.hpp"
 #include "resources/autoscale/time_window.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/units.hpp"
@@ -15,8 +17,9 @@
 namespace cierzo {
 namespace {
 
-constexpr std::int64_t default_backup_interval = 86400;
+constexpr std::int64_t default_backup_interval = 86400, default_verify_interval = 7 * 86400;
 constexpr std::size_t backup_times_max = 48;
+constexpr std::size_t excluded_disks_max = 64, excluded_disk_bytes_max = 255;
 
 // Returns seconds. `minutes` are those of a week, and not empty.
 std::int64_t longest_gap(const std::set<int>& minutes) {
@@ -49,7 +52,8 @@ class BackupReader : FieldReport {
     if (reported() == reported_before) complete_schedule(*entries);
     if (!manifests::find(*entries, "repo"))
       error(attribute_.at, "repo", "required: a name from `agentctl backup repo add`");
-    if (!manifests::has_errors(context_.diagnostics)) check_instances();
+    if (!manifests::has_errors(context_.diagnostics))
+      check_instances(manifests::find(*entries, "verify") != nullptr);
     return policy_;
   }
 
@@ -75,6 +79,8 @@ class BackupReader : FieldReport {
       read_keep(entry.value);
     } else if (entry.key == "roles") {
       read_roles(entry.value);
+    } else if (entry.key == "exclude") {
+      read_excluded_disks(entry.value);
     }
   }
 
@@ -144,25 +150,52 @@ class BackupReader : FieldReport {
     }
   }
 
-  void check_instances() {
+  void read_excluded_disks(const manifests::Value& value) {
+    const manifests::Array patterns = as_list(value);
+    if (patterns.size() > excluded_disks_max)
+      return error(value.at, "exclude", "has too many disks; use a pattern such as /srv/disks/*");
+    for (const manifests::Value& pattern : patterns) {
+      const std::string& text = policy_.exclude.emplace_back(scalar_text(pattern).value_or(""));
+      if (text.empty() || text.size() > excluded_disk_bytes_max ||
+          std::ranges::any_of(text, manifests::is_control))
+        reject(pattern, "exclude", "must be the path of a disk, or a pattern such as /srv/disks/*");
+    }
+  }
+
+  // `obstacle` says why the verifications may always fail, and is usually empty.
+  void choose_verification(bool is_given, const std::string& obstacle) {
+    if (is_given) {
+      if (policy_.verify != 0 && !obstacle.empty()) warn(attribute_.at, "`verify` " + obstacle);
+    } else if (policy_.every != 0 && obstacle.empty()) {
+      policy_.verify = default_verify_interval;
+    } else if (policy_.every != 0) {
+      warn(attribute_.at,
+           "is not verified, because that " + obstacle + "; set `verify` to weekly or to off");
+    }
+  }
+
+  void check_instances(bool has_verify) {
     Resource whole = with_all_slots(context_.resource);  // A role may be scaled out later.
     apply_stateful_defaults(whole, context_.type, nullptr);
-    bool covers_any = false, uses_ssh = false;
-    std::set<std::string> left_out;
+    bool covers_any = false;
+    std::string obstacle;
+    std::set<std::string> unsaved;
     for (const Instance& instance : expand(whole, context_.type)) {
-      uses_ssh = uses_ssh || instance.access == GuestAccess::ssh;
-      if (!is_backed_up(instance, policy_.roles)) continue;
-      covers_any = true;
-      for (const ExternalDisk& disk : instance.external_disks) {
-        if (disk.source != pool_source && disk.source != instance.image)
-          left_out.insert(disk.source);
-      }
+      const bool is_covered = is_backed_up(instance, policy_.roles);
+      covers_any = covers_any || is_covered;
+      unsaved.merge(find_unsaved_disks(instance, policy_));
+      if (instance.access == GuestAccess::ssh)
+        obstacle = "needs the QEMU guest agent in every image, also with `channel: ssh`";
+      if (!is_covered && !storage_traits(instance.disk).managed)
+        obstacle = "needs every role with `disk_mode: shared` in `roles`";
     }
-    for (const std::string& source : left_out)
-      warn(attribute_.at, "does not include the disk " + source + " of the domain template");
-    if (uses_ssh && policy_.verify != 0)
-      warn(attribute_.at,
-           "`verify` needs the QEMU guest agent in every image, also with `channel: ssh`");
+    if (!unsaved.empty() && whole.ensure != Ensure::absent) {
+      error(attribute_.at,
+            "cannot include the writable disks of a domain template; move their data to `volumes`, "
+            "or leave them out with exclude: ['" +
+                manifests::join(unsaved, "', '") + "']");
+    }
+    choose_verification(has_verify, obstacle);
     if (!covers_any)
       error(attribute_.at, "no role is stateful; name the roles to back up under `roles`");
   }

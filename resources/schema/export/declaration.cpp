@@ -87,13 +87,15 @@ Value backup_value(const BackupPolicy& policy) {
   } else if (policy.every != 0) {
     put(to, "every", {print_backup_interval(policy.every)});
   }
-  if (policy.verify != 0) put(to, "verify", {print_backup_interval(policy.verify)});
+  if (policy.verify != 0 || policy.every != 0)
+    put(to, "verify", {print_backup_interval(policy.verify)});
   if (policy.every == 0) put(to, "every", {print_backup_interval(0)});
   for (std::size_t i = 0; i < policy.keep.size(); ++i) {
     if (policy.keep[i] != 0) put(keep, keep_rule_names[i], integer(policy.keep[i]));
   }
   if (!keep.empty()) put(to, "keep", {std::move(keep)});
   if (!policy.roles.empty()) put(to, "roles", strings(policy.roles, &RoleName::value));
+  if (!policy.exclude.empty()) put(to, "exclude", strings(policy.exclude));
   return {std::move(to)};
 }
 

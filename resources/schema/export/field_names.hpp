@@ -8,8 +8,8 @@ namespace cierzo {
 
 inline const std::vector<std::string> volume_fields = {"size",   "mount", "thin",
                                                        "target", "bus",   "serial"};
-inline const std::vector<std::string> backup_fields = {"repo", "every",  "at",   "time_zone",
-                                                       "keep", "verify", "roles"};
+inline const std::vector<std::string> backup_fields = {"repo", "every",  "at",    "time_zone",
+                                                       "keep", "verify", "roles", "exclude"};
 inline const std::vector<std::string> interface_fields = {"ip",   "ips", "ipv6", "network",
                                                           "vlan", "mac", "macs"};
 inline const std::vector<std::string> overflow_fields = {"cloud", "max",  "image",       "types",

@@ -42,8 +42,14 @@ class RecordValidation {
     if (manifests::has_errors(found_)) return found_;
     Type complete = type_;  // The type has the roles that its manifest defined.
     complete.roles_in_manifest = complete.has_seats = false;
+    // A record from before `backup.exclude` is valid, and its backups say which disks they lack.
+    const bool excludes_none = shown.backup && shown.backup->exclude.empty();
+    if (excludes_none) shown.backup->exclude = {"*"};
     const manifests::Declaration declaration = export_by_slot(shown, complete);
-    if (const auto parsed = parse(declaration, complete)) compare(*parsed);
+    if (auto parsed = parse(declaration, complete)) {
+      if (excludes_none && parsed->backup) parsed->backup->exclude.clear();
+      compare(*parsed);
+    }
     if (type_.has_seats && !manifests::has_errors(found_)) check_lab(declaration);
     return found_;
   }

@@ -96,6 +96,16 @@ TEST_F(BackupRequests, AChangeThatEmptiesBackedUpDisksEndsTheLineageInTheSameWri
   EXPECT_FALSE(ends_lineage([](Resource& shop) { shop.memory_kib *= 2; }));
 }
 
+TEST_F(BackupRequests, ExcludedDisksNeedFormatLevel2) {
+  Declarations request = plain("shop", "10.0.0.11");
+  request.resources[0].backup =
+      BackupPolicy{.repository = "nas", .roles = {{"app"}}, .exclude = {"/a"}};
+  catalog_.entries[election::format_level_key] = "1";
+  EXPECT_TRUE(ask("POST", "/v1/apply", test::json(request))->body.contains("cluster upgrade"));
+  catalog_.entries[election::format_level_key] = "2";
+  EXPECT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
+}
+
 TEST_F(BackupRequests, AnotherHostListsARepositoryThatTheFirstOneLacks) {
   const api::ApiResponse listed = query("GET", "");
   EXPECT_NE(listed.body.find("05016a91"), std::string::npos) << listed.body;

@@ -7,6 +7,7 @@
 #include "resources/backup/rename.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/schema/export/validation.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test::policy_test {
@@ -33,7 +34,22 @@ TEST(BackupPolicy, IsReadFromTheManifestAndSurvivesItsStoredForm) {
   EXPECT_EQ(to_string(read.resource->backup.value()),
             "to nas, every 1h, verify 1w, hourly 24, daily 7, weekly 4");
   EXPECT_EQ(read.resource->backup, (BackupPolicy{"nas", 3600, 604800, {0, 24, 7, 4, 0, 0}}));
-  EXPECT_EQ(web_with("backup: {repo: nas}").resource.value().backup, (BackupPolicy{"nas", 86400}));
+}
+
+TEST(BackupPolicy, VerifiesScheduledBackupsWeeklyUnlessThatCannotWork) {
+  const auto verify_of = [](const std::string& lines) {
+    return web_with(lines).resource.value().backup.value().verify;
+  };
+  EXPECT_EQ(verify_of("backup: {repo: nas}"), 604800);
+  EXPECT_EQ(verify_of("backup: {repo: nas, at: '02:00', time_zone: UTC}"), 604800);
+  EXPECT_EQ(verify_of("backup: {repo: nas, verify: off}"), 0);
+  EXPECT_EQ(verify_of("backup: {repo: nas, every: off}"), 0);
+  const Read shared = read_manifest(
+      "generic: {g: {ensure: running, backup: {repo: nas, roles: a}, a: {ip: 10.0.0.1, image: a}, "
+      "b: {ip: 10.0.0.2, image: /nas/b.raw, disk_mode: shared}}}",
+      "g.yaml");
+  EXPECT_EQ(shared.resource.value().backup.value().verify, 0);
+  EXPECT_TRUE(testing::PrintToString(shared.messages).contains("is not verified"));
 }
 
 TEST(BackupPolicy, HasTimesOfDayInATimeZone) {
@@ -82,6 +98,7 @@ TEST(BackupPolicy, ErrorsHaveAPositionAndSayWhatIsExpected) {
       {"{repo: nas, keep: {dayly: 7}}", "did you mean 'daily'"},
       {"{repo: nas, keep: {daily: -1}}", "backup.keep.daily: must be a number"},
       {"{repo: nas, keep: {daily: 0}}", "must keep at least one backup"},
+      {"{repo: nas, exclude: [{}]}", "backup.exclude: must be the path of a disk"},
       {"{repo: nas, roles: [databse]}", "did you mean 'database'"}};
   for (const auto& [value, expected] : cases) {
     const Read read = web_with(std::string("backup: ") + value);
@@ -101,23 +118,41 @@ TEST(BackupPolicy, IsRefusedIfItWouldCoverNothing) {
   EXPECT_NE(read.messages[0].find("no role is stateful"), std::string::npos);
 }
 
-TEST(BackupPolicy, WarnsOfAWritableDiskOfTheTemplate) {
-  const Read read = read_manifest(R"(generic:
+Read with_template_disk(const std::string& policy, const std::string& ensure = "running") {
+  return read_manifest(R"(generic:
   g:
-    ensure: running
-    backup: {repo: nas}
-    vm_domain: |
-      <domain><devices>
-        <disk type='file' device='disk'><target dev='vda'/></disk>
-        <disk type='block' device='disk'><source dev='/dev/sdb'/><target dev='vdb'/></disk>
-      </devices></domain>
-    vm: {ip: 10.0.0.1, image: a, stateful: true}
-)",
-                                  "g.yaml");
-  EXPECT_TRUE(read.resource);
-  EXPECT_NE(testing::PrintToString(read.messages).find("does not include the disk /dev/sdb"),
-            std::string::npos)
-      << testing::PrintToString(read.messages);
+    db: {ip: 10.0.0.1, image: a, stateful: true}
+    cache:
+      ip: 10.0.0.2
+      image: a
+      stateful: false
+      vm_domain: |
+        <domain><devices>
+          <disk type='file' device='disk'><target dev='vda'/></disk>
+          <disk type='block' device='disk'><source dev='/dev/sdb'/><target dev='vdb'/></disk>
+        </devices></domain>
+    ensure: )" + ensure +
+                           "\n    backup: " + policy + "\n",
+                       "g.yaml");
+}
+
+TEST(BackupPolicy, IsRefusedUntilItExcludesTheWritableDisksOfTheTemplate) {
+  for (const char* policy : {"{repo: nas}", "{repo: nas, exclude: /dev/sdc}"}) {
+    const Read read = with_template_disk(policy);
+    EXPECT_FALSE(read.resource);
+    EXPECT_TRUE(testing::PrintToString(read.messages).contains("exclude: ['/dev/sdb']"))
+        << testing::PrintToString(read.messages);
+  }
+  EXPECT_TRUE(with_template_disk("{repo: nas, exclude: [/dev/sdb]}").resource);
+  EXPECT_TRUE(with_template_disk("{repo: nas, exclude: /dev/sd*}").resource);
+  EXPECT_TRUE(with_template_disk("{repo: nas, roles: db}").resource);
+  EXPECT_TRUE(with_template_disk("{repo: nas}", "absent").resource);
+}
+
+TEST(BackupPolicy, OfAnEarlierReleaseStaysValid) {
+  Read read = with_template_disk("{repo: nas, exclude: /dev/sdb}");
+  read.resource.value().backup = BackupPolicy{"nas", 86400};
+  EXPECT_EQ(find_record_errors(*read.resource, read.own_type.value()), std::vector<std::string>{});
 }
 
 TEST(BackupSchedule, RetriesWithABackoffButNeverLaterThanTheNextRun) {

@@ -15,7 +15,7 @@ from harness.copies import copy_images
 
 HOSTS = 2
 ADDRESS = "10.77.7.1"
-POLICY = {"repo": "nas", "keep": {"last": 2}}
+POLICY = {"repo": "nas", "keep": {"last": 2}, "verify": "off"}
 
 
 def set_clocks(cluster, seconds):
