@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <ranges>
 #include <set>
 #include <tuple>
+
+#include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
@@ -12,6 +15,7 @@ namespace {
 // A late backup counts as a jump of the clock. Without a limit, a resource whose backups are always
 // late would keep all of them.
 constexpr int free_jumps_max = 8;
+constexpr std::size_t described_missing_max = 5;
 
 // Tags have the form KEY=VALUE.
 std::vector<std::string> tag_values(const StoredSnapshot& snapshot, const std::string& key) {
@@ -55,7 +59,8 @@ void add_part_if_whole(const StoredSnapshot& snapshot, StoredBackup& backup) {
   const StoredPart part{
       {tag_number<unsigned>(snapshot, "part"), tag_number<unsigned>(snapshot, "parts"),
        tag_value(snapshot, "instance"), tag_number<std::uint64_t>(snapshot, "bytes"),
-       tag_value(snapshot, "frozen") == "yes", tag_values(snapshot, "disk")},
+       tag_value(snapshot, "frozen") == "yes", tag_values(snapshot, "disk"),
+       tag_values(snapshot, "missing")},
       snapshot};
   const auto is_there = [&](const std::string& disk) {
     return std::ranges::any_of(backup.snapshots,
@@ -63,6 +68,7 @@ void add_part_if_whole(const StoredSnapshot& snapshot, StoredBackup& backup) {
   };
   if (part.index >= part.count || !std::ranges::all_of(part.disks, is_there)) return;
   backup.parts[part.index] = part;
+  if (part.index == 0) backup.missing = part.missing;
   backup.complete = backup.parts.size() == part.count;
 }
 
@@ -160,7 +166,36 @@ std::vector<StoredBackup> find_expired_in_series(const std::vector<StoredBackup>
   return expired;
 }
 
+// `keep` also applies to the whole backups alone, and to those that have what another one lacks. A
+// backup stays if any of these series keeps it.
+std::vector<StoredBackup> find_displaced(const std::vector<StoredBackup>& backups,
+                                         const KeepCounts& keep) {
+  std::vector<StoredBackup> expired = find_expired_in_series(backups, keep);
+  const auto spare = [&](const auto& belongs) {
+    std::vector<StoredBackup> series;
+    std::set<std::string> kept;
+    for (const StoredBackup& backup : backups) {
+      if (backup.complete && belongs(backup)) kept.insert(series.emplace_back(backup).id);
+    }
+    for (const StoredBackup& backup : find_expired_in_series(series, keep)) kept.erase(backup.id);
+    std::erase_if(expired, [&](const StoredBackup& backup) { return kept.contains(backup.id); });
+  };
+  std::set<std::string> gaps;
+  for (const StoredBackup& backup : backups) gaps.insert_range(backup.missing);
+  spare([](const StoredBackup& backup) { return backup.missing.empty(); });
+  for (const std::string& gap : gaps)
+    spare([&](const StoredBackup& backup) { return !std::ranges::contains(backup.missing, gap); });
+  return expired;
+}
+
 }  // namespace
+
+std::string describe_missing(const std::vector<std::string>& missing) {
+  const auto shown = missing | std::views::take(described_missing_max);
+  const std::size_t more = missing.size() - shown.size();
+  return "it lacks the " + manifests::join(shown, ", the ") +
+         (more == 0 ? "" : " and " + std::to_string(more) + " more");
+}
 
 std::vector<std::string> disk_tags(const BackupLabel& backup, const std::string& name) {
   std::vector<std::string> tags = label_tags(backup, "disk");
@@ -175,6 +210,10 @@ std::vector<std::string> part_tags(const BackupLabel& backup, const PartLabel& p
                "instance=" + part.instance, "bytes=" + std::to_string(part.bytes),
                part.frozen ? "frozen=yes" : "frozen=no"});
   for (const std::string& disk : part.disks) tags.push_back("disk=" + disk);
+  for (std::string entry : part.missing) {
+    std::ranges::replace(entry, ',', ';');  // restic splits a tag at each comma.
+    tags.push_back("missing=" + entry);
+  }
   return tags;
 }
 
@@ -262,7 +301,7 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
   for (const std::string& instance : series) {
     std::vector<StoredBackup> left = backups_of(backups, instance);
     std::erase_if(left, [&](const StoredBackup& backup) { return ids.contains(backup.id); });
-    for (const StoredBackup& backup : find_expired_in_series(left, keep)) {
+    for (const StoredBackup& backup : find_displaced(left, keep)) {
       if (backup.only_instance == instance) ids.insert(backup.id);
     }
   }

@@ -1,6 +1,7 @@
 // Derives the backups of a repository from the tags of its snapshots, and decides which of them
 // retention removes. The tags are a stored format (docs/design/BACKUPS.md). Pure.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -42,8 +43,23 @@ struct PartLabel {
   std::string instance{};  // Empty if the part has only images.
   std::uint64_t bytes = 0;
   bool frozen = true;
-  std::vector<std::string> disks{};  // The snapshots of its disks; a prefix of each ID suffices.
+  std::vector<std::string> disks{};    // The snapshots of its disks; a prefix of each ID suffices.
+  std::vector<std::string> missing{};  // StoredBackup::missing. Only the first part has it.
 };
+
+// The entries of StoredBackup::missing are one of these words and a name.
+inline constexpr const char* missing_vm = "VM ";
+inline constexpr const char* missing_disk = "disk ";
+inline constexpr const char* missing_image = "image ";
+
+// True if the entries of StoredBackup::missing name a VM.
+[[nodiscard]] bool lacks_vm(const auto& missing) {
+  return std::ranges::any_of(
+      missing, [](const std::string& entry) { return entry.starts_with(missing_vm); });
+}
+
+// Returns "it lacks the VM shop-db-2, the disk /dev/sdb". A long list is abridged.
+[[nodiscard]] std::string describe_missing(const std::vector<std::string>& missing);
 
 // `name` is "INSTANCE" or "INSTANCE.VOLUME", for whoever restores the disk without Cierzo.
 [[nodiscard]] std::vector<std::string> disk_tags(const BackupLabel& backup,
@@ -63,6 +79,9 @@ struct StoredBackup : BackupLabel {
   std::int64_t verified_at = 0, failed_at = 0;  // The last verification with each result, or 0.
   std::vector<std::string> snapshots{};         // The IDs of all that belong to it.
   std::string owner{};  // The present name of `resource`, which may have been renamed since.
+  // What the backup should have, but was made without. It is *whole* if this is empty. Users see
+  // any other as incomplete, and do not see a backup that is not `complete` at all.
+  std::vector<std::string> missing{};
 };
 
 // A former name of a resource. The backups that have it in their tags, and that the cluster made
@@ -105,7 +124,7 @@ struct PruneScope {
 // those of one resource, the oldest first. The newest backup and the newest verified one are always
 // kept. Periods are in UTC, and weeks begin on Monday. A period that a jump of the clock has begun
 // is not counted. A partial backup is counted among the backups of its instance, and makes no
-// backup expire that has other instances.
+// backup expire that has other instances. No backup expires in favor of one that lacks more.
 [[nodiscard]] std::vector<StoredBackup> find_expired_backups(
     const std::vector<StoredBackup>& backups, const KeepCounts& keep);
 

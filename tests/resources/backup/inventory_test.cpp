@@ -24,7 +24,7 @@ class Inventory : public ::testing::Test {
     snapshots_.push_back(
         {id + "-part" + std::to_string(index),
          part_tags(label(id, time),
-                   {index, count, only_.empty() ? member_ : only_, 1, true, {disk}}),
+                   {index, count, only_.empty() ? member_ : only_, 1, true, {disk}, missing_}),
          {}});
   }
   void verify(const std::string& id, bool passed, std::int64_t at) {
@@ -51,9 +51,29 @@ class Inventory : public ::testing::Test {
   }
 
   std::string cluster_ = "cluster", only_, member_ = "db";
+  std::vector<std::string> missing_;
   unsigned clock_epoch_ = 0;
   std::vector<StoredSnapshot> snapshots_{{"foreign", {"backup=z"}, {"/home"}}};
 };
+
+TEST_F(Inventory, NoBackupExpiresInFavorOfOneThatLacksMore) {
+  add_part("a", day);
+  add_part("b", 2 * day);
+  missing_ = {"VM files"};
+  add_part("c", 3 * day);
+  add_part("d", 4 * day);
+  missing_ = {"VM web", "disk /a,b"};
+  add_disk("e", 5 * day, "unfinished");
+  add_part("f", 6 * day);
+  add_part("g", 7 * day);
+  EXPECT_EQ(find_backups(snapshots_).back().missing,
+            (std::vector<std::string>{"VM web", "disk /a;b"}));
+  EXPECT_EQ(expired({1}), "acef");
+  EXPECT_EQ(expired({2}), "e");
+  missing_.clear();
+  add_part("h", 8 * day);
+  EXPECT_EQ(expired({1}), "abcdefg");
+}
 
 TEST_F(Inventory, APartialBackupDisplacesNoBackupOfAnotherInstance) {
   add_part("a", day);

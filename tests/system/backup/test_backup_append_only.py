@@ -11,6 +11,7 @@ import hashlib
 import json
 import os
 import re
+import runpy
 import shutil
 import socket
 import subprocess
@@ -127,7 +128,8 @@ def test_hosts_back_up_but_neither_prune_nor_repair(ids):
             return backup(cluster, "repo", "list")["repositories"][0]["hosts_can_delete"]
         with rest_server("--append-only"):
             assert re.search(r"(?s)append-only.*/cierzo +no ", follow(cluster, "backups", "repo add vault"))
-            store = Store(cluster).apply("10.77.7.1", {"repo": "vault", "every": "1h", "keep": {"last": 1}})
+            store = Store(cluster).apply("10.77.7.1", {"repo": "vault", "every": "1h", "keep": {"last": 1},
+                                                       "verify": "off"})
             ids["scheduled"] = cluster.wait_until(lambda: store.summary()["last_id"], backups.SECONDS, "a backup")
             for days, text in (10, "ancient"), (35, "old"), (2, "good"):
                 store.write(text)
@@ -151,6 +153,14 @@ def test_hosts_back_up_but_neither_prune_nor_repair(ids):
             assert request("DELETE", f"locks/{'1' * 64}") == 200
         assert "p@ss" not in (log := (cluster.host(1).directory / "log/agentd.log").read_text()) and "%70%40" not in log
     let_days_pass(1)
+
+
+def test_an_incomplete_backup_displaces_none_that_has_more():
+    find_expired = runpy.run_path(REPOSITORY / "agent/package/prune-backups")["find_expired"]
+    lacking = [[], [], ["missing=VM a"], ["missing=VM a"], ["missing=VM b"]]
+    snapshots = [{"id": str(day), "arrived": day, "tags": ["cierzo=part", "part=0", "parts=1", f"backup={day}", *tags]}
+                 for day, tags in enumerate(lacking)]
+    assert find_expired(snapshots, cutoff=9) == ["0", "2"]
 
 
 def test_a_false_index_that_arrives_after_the_check_costs_no_backup(ids):
