@@ -174,6 +174,7 @@ void add_rows(const Leader& leader, const std::string& repository, const jobs::S
     row.set_origin(listed.origin());
     row.set_manual(listed.manual());
     row.set_only_instance(listed.only_instance());
+    *row.mutable_missing() = listed.missing();
     const auto history = histories.find(listed.resource());
     row.set_predecessor(!row.other_cluster() && history != histories.end() &&
                         leader.desired().find_declared({listed.resource()}) != nullptr &&

@@ -33,6 +33,10 @@ std::string describe_partial_restore(const std::string& resource) {
          resource;
 }
 
+bool lacks_instances(const backup::Listed& listed) {
+  return !listed.only_instance().empty() || lacks_vm(listed.missing());
+}
+
 // True if no instance of the resource has run, or is about to.
 bool is_stopped_and_empty(const ClusterState& cluster, const DesiredResource& desired) {
   const StateIndex index(cluster);
@@ -138,7 +142,9 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
                      "see: agentctl backup list " + only);
   }
   if (!only.empty()) saved = {InstanceName{only}};
-  const RestorePlan plan = plan_restore(source, target, saved, is_new, !only.empty());
+  const bool stays_stopped = is_new && (!only.empty() || lacks_instances(listed));
+  const RestorePlan plan =
+      plan_restore(source, target, saved, is_new, !only.empty() || stays_stopped);
   if (!plan.refusal.empty()) {
     const bool has_remedy = !plan.remedy.empty() && !is_copy;
     return refused(
@@ -148,9 +154,8 @@ Verdict restore_into(const RestoreInput& input, const DesiredResource& source,
   job.set_resource(name);
   job.mutable_backup()->set_source(request.resource());
   job.mutable_backup()->set_id(listed.id());
-  const bool is_partial = !only.empty() || !listed.only_instance().empty();
-  if (is_new && is_partial) answer.add_warnings(describe_partial_restore(name));
-  job.mutable_backup()->set_start(is_new && !is_partial &&
+  if (stays_stopped) answer.add_warnings(describe_partial_restore(name));
+  job.mutable_backup()->set_start(is_new && !stays_stopped &&
                                   describe_expiry(*target.resource, input.now).empty());
   for (const std::string& instance_name : listed.instances()) {
     const std::string instance = value_or(names, {instance_name}, {instance_name}).value;
@@ -228,9 +233,9 @@ Verdict decide_restore(const RestoreInput& input) {
   if (!expired.empty())
     answer.add_warnings("the lab " + expired + ", so it stays stopped; to run it, change expires");
   append(*answer.mutable_warnings(),
-         plan_restore(source, source, saved_instances(listed, names), true).left_out);
-  if (!listed.only_instance().empty())
-    answer.add_warnings(describe_partial_restore(resource.name.value));
+         plan_restore(source, source, saved_instances(listed, names), true, lacks_instances(listed))
+             .left_out);
+  if (lacks_instances(listed)) answer.add_warnings(describe_partial_restore(resource.name.value));
   answer.set_created(true);
   answer.set_message(answer.message() + " will be restored as the new resource " +
                      resource.name.value + " with the addresses " +

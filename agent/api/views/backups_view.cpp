@@ -19,6 +19,7 @@ std::string describe_summary(const BackupSummary& summary, bool unfrozen, const 
   if (summary.has_age_seconds()) {
     parts.push_back(
         "the last is " + describe_age(summary.age_seconds()) +
+        (summary.missing().empty() ? "" : " and incomplete") +
         (unfrozen ? " and not frozen, " : ", ") +
         (summary.has_verified_age_seconds()
              ? "the last verified one is " + describe_age(summary.verified_age_seconds())
@@ -52,6 +53,7 @@ BackupSummary summarize(const Leader& leader, const DesiredResource& desired, st
   };
   if (history.last_at() != 0) {
     summary.set_last_id(history.last_id());
+    *summary.mutable_missing() = history.missing();
     summary.set_last_at(format_wall_time(history.last_at()));
     summary.set_age_seconds(age(history.last_at()));
   }

@@ -136,6 +136,8 @@ std::string show_backups(const api::BackupAnswer& answer) {
   std::vector<Row> rows;
   for (const api::BackupRow& backup : answer.backups()) {
     std::vector<std::string> notes;
+    if (const auto& missing = backup.missing(); !missing.empty())
+      notes.push_back("incomplete (" + describe_missing({missing.begin(), missing.end()}) + ")");
     if (!backup.only_instance().empty()) notes.push_back("only " + backup.only_instance());
     if (backup.manual()) notes.emplace_back("manual");
     if (!backup.frozen()) notes.emplace_back("not frozen");
@@ -556,7 +558,7 @@ const Registration backup_list_subcommand({.name = "backup list",
                                            .summary = "List the backups in the repositories",
                                            .description = R"(
 Reads the repositories, so it also lists the backups of deleted resources and of
-other clusters. Incomplete backups are not listed.
+other clusters.
 )",
                                            .examples = {"agentctl backup list myweb"}},
                                           declare_backup_list, run_backup_list);
@@ -603,7 +605,7 @@ const Registration backup_prune_subcommand(
     {.name = "backup prune",
      .summary = "Delete the backups that the policy does not keep",
      .description = R"(
-Also deletes incomplete backups. The newest backup and the newest verified one
+Also deletes unfinished backups. The newest backup and the newest verified one
 are always kept. A deleted resource has no policy; use `agentctl backup delete`
 for its backups. Needs confirmation.
 )",

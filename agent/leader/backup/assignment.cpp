@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "resources/backup/groups.hpp"
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/model/availability.hpp"
 #include "resources/model/restart_policy.hpp"
@@ -15,6 +16,9 @@
 
 namespace cierzo {
 namespace {
+
+// A backup waits this long for a VM that is down. A failover begins sooner.
+constexpr Duration down_vm_limit = std::chrono::minutes(1);
 
 Assignment wait_for(std::string wait_reason) { return {{}, std::move(wait_reason), false}; }
 Assignment give_up(std::string wait_reason) { return {{}, std::move(wait_reason), true}; }
@@ -41,9 +45,9 @@ std::set<std::string> base_images(const DesiredResource& desired) {
 }
 
 // The images of the other roles go with the first part whose host has them.
-Assignment add_other_images(const ClusterState& cluster, const StateIndex& index,
-                            const DesiredResource& desired, std::vector<backup::Part> parts) {
-  std::set<std::string> missing;
+void add_other_images(const ClusterState& cluster, const StateIndex& index,
+                      const DesiredResource& desired, Assignment& assignment) {
+  std::vector<backup::Part>& parts = assignment.parts;
   for (const std::string& image : base_images(desired)) {
     const auto stores = [&](const backup::Part& part) {
       return std::ranges::count(part.images(), image) > 0;
@@ -56,19 +60,14 @@ Assignment add_other_images(const ClusterState& cluster, const StateIndex& index
       const std::vector<HostId> hosts = backup_hosts(cluster);
       const auto host = std::ranges::find_if(hosts, has_image);
       if (host == hosts.end()) {  // A backup without an image is better than none.
-        missing.insert(image);
+        assignment.warnings.push_back("no online host has the image " + image +
+                                      "; a restore needs a file of that name");
         continue;
       }
       part = parts.insert(parts.end(), part_on(*host));
     }
     part->add_images(image);
   }
-  Assignment assignment{std::move(parts)};
-  for (const std::string& image : missing) {
-    assignment.warnings.push_back("the backup lacks the image " + image + ", because no online " +
-                                  "host has it; a restore needs a file of that name");
-  }
-  return assignment;
 }
 
 // A catch-up works on the quorum, and a backup on the disk below it. QEMU refuses a backup only
@@ -91,43 +90,51 @@ bool sync_allows_backup(const StateIndex& index, const ReplicationRecord& record
   return target && target->replica->method != SyncMethod::full;
 }
 
+bool is_meant_for_backup(const DesiredResource& desired, const jobs::Job& job, const Instance& vm) {
+  return job.only_instance().empty() ? is_backed_up(vm, covered_roles(desired))
+                                     : vm.name.value == job.only_instance();
+}
+
+// False for a VM that only boots, migrates or syncs, which ends by itself.
+bool is_down(const StateIndex& index, const Instance& instance) {
+  const Observed* vm = index.copies(instance).current_vm();
+  return !index.in_flight(instance.name) && !(vm && vm->run == RunState::running);
+}
+
 Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
-                         const DesiredResource& desired, const jobs::Job& job, Duration waited) {
-  std::vector<backup::Part> parts;
-  const std::set<RoleName> roles = covered_roles(desired);
-  const bool is_manual = !job.user().empty();
-  const auto is_included = [&](const Instance& vm) {
-    return job.only_instance().empty() ? is_backed_up(vm, roles)
-                                       : vm.name.value == job.only_instance();
-  };
+                         const DesiredResource& desired, const jobs::Job& job, Duration waited,
+                         bool may_omit_vms) {
+  Assignment assignment;
+  std::optional<Assignment> obstacle;  // That of an omitted VM, which may pass if there is one.
   for (const Instance& instance : desired.instances) {
-    if (!is_included(instance)) continue;
+    if (!is_meant_for_backup(desired, job, instance)) continue;
     if (!job.only_instance().empty() && index.copies(instance).launch)
       return give_up(instance.name.value + " runs in a cloud");
     Assignment located = locate_disks(cluster, index, desired, instance, waited);
-    if (!located.wait_reason.empty()) return located;
-    backup::Part& part = parts.emplace_back(located.parts.front());
+    if (!located.wait_reason.empty()) {
+      const bool is_vm_down = is_down(index, instance);
+      const Duration limit = is_vm_down ? down_vm_limit : job_begin_limit;
+      if (!may_omit_vms || (!located.permanent && waited < limit)) return located;
+      assignment.warnings.push_back(located.wait_reason);
+      located.permanent = located.permanent || (is_vm_down && waited >= job_begin_limit);
+      if (!obstacle || obstacle->permanent) obstacle = located;
+      continue;
+    }
+    backup::Part& part = assignment.parts.emplace_back(located.parts.front());
     part.set_instance(instance.name.value);
     if (index.host({part.host()})->images.contains(instance.image)) part.add_images(instance.image);
+    if (const std::string warning = damage_warning(cluster, instance.name); !warning.empty())
+      assignment.warnings.push_back(warning);
   }
-  if (parts.empty() && !job.only_instance().empty())
+  if (assignment.parts.empty() && obstacle) return *obstacle;
+  if (assignment.parts.empty() && !job.only_instance().empty())
     return give_up(job.only_instance() + " is no longer declared");
-  if (parts.empty()) {
+  if (assignment.parts.empty()) {
     return give_up(desired.resource->name.value +
                    " has no stateful instance; name the roles to back up under `backup.roles`");
   }
-  Assignment assignment = add_other_images(cluster, index, desired, std::move(parts));
-  for (const Instance& instance : desired.instances) {
-    if (!is_included(instance)) continue;
-    if (const std::string warning = damage_warning(cluster, instance.name); !warning.empty())
-      assignment.warnings.push_back(warning);
-    if (!is_manual) continue;  // For a schedule, `apply` has given the next warning.
-    for (const ExternalDisk& disk : instance.external_disks) {
-      if (disk.source == pool_source || disk.source == instance.image) continue;
-      assignment.warnings.push_back("the backup lacks the disk " + disk.source + " of " +
-                                    instance.name.value + "; move its data to a volume");
-    }
-  }
+  assignment.warnings = abridge_warnings(std::move(assignment.warnings));
+  add_other_images(cluster, index, desired, assignment);
   return assignment;
 }
 
@@ -321,7 +328,8 @@ std::vector<HostId> backup_hosts(const ClusterState& cluster) {
   return hosts;
 }
 
-Assignment assign_job(const ClusterState& cluster, const jobs::Job& job, Duration waited) {
+Assignment assign_job(const ClusterState& cluster, const jobs::Job& job, Duration waited,
+                      bool may_omit_vms) {
   const StateIndex index(cluster);
   const DesiredResource* desired = find_declared(cluster, job.resource());
   if (job.kind() == jobs::EXTRACT) return assign_extraction(index, job);
@@ -333,9 +341,37 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job, Duratio
                    : assign_pruning(cluster, index, nullptr, job);
   }
   if (desired == nullptr) return give_up(job.resource() + " was deleted");
-  if (job.kind() == jobs::BACKUP) return assign_backup(cluster, index, *desired, job, waited);
+  if (job.kind() == jobs::BACKUP)
+    return assign_backup(cluster, index, *desired, job, waited, may_omit_vms);
   if (job.kind() == jobs::RESTORE) return assign_restore(cluster, index, *desired, job);
   return assign_pruning(cluster, index, desired, job);
+}
+
+std::vector<std::string> find_missing(const DesiredResource& desired, const jobs::Job& job) {
+  const BackupPolicy policy = desired.resource->backup.value_or(BackupPolicy{});
+  std::set<std::string> saved, disks, images = base_images(desired);
+  for (const backup::Part& part : job.parts()) {
+    saved.insert(part.instance());
+    for (const std::string& image : part.images()) images.erase(image);
+  }
+  std::vector<std::string> missing;
+  for (const Instance& vm : desired.instances) {
+    if (includes_instance(job, vm.name.value)) disks.merge(find_unsaved_disks(vm, policy));
+    if (is_meant_for_backup(desired, job, vm) && !saved.contains(vm.name.value))
+      missing.push_back(missing_vm + vm.name.value);
+  }
+  for (const std::string& disk : disks) missing.push_back(missing_disk + disk);
+  for (const std::string& image : images) missing.push_back(missing_image + image);
+  return missing;
+}
+
+bool is_missing_vm_back(const ClusterState& cluster, const DesiredResource& desired,
+                        const backup::History& history) {
+  const StateIndex index(cluster);
+  return std::ranges::any_of(desired.instances, [&](const Instance& vm) {
+    return std::ranges::contains(history.missing(), missing_vm + vm.name.value) &&
+           locate_disks(cluster, index, desired, vm, job_begin_limit).wait_reason.empty();
+  });
 }
 
 std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host) {
@@ -348,15 +384,20 @@ std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host) {
 bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired) {
   const StateIndex index(cluster);
   const std::set<RoleName> roles = covered_roles(desired);
-  return std::ranges::all_of(desired.instances, [&](const Instance& instance) {
-    if (!is_backed_up(instance, roles)) return true;
+  bool are_all_ready = true;
+  for (const Instance& instance : desired.instances) {
+    if (!is_backed_up(instance, roles)) continue;
     const Observed* vm = index.copies(instance).current_vm();
-    return vm && std::ranges::all_of(instance.roles, [&](const RoleName& role) {
-             const auto seen = vm->roles.find(role);
-             return !desired.type->role(role)->start ||
-                    (seen != vm->roles.end() && !seen->second.configured_digest.empty());
-           });
-  });
+    const bool is_ready =
+        vm && std::ranges::all_of(instance.roles, [&](const RoleName& role) {
+          const auto seen = vm->roles.find(role);
+          return !desired.type->role(role)->start ||
+                 (seen != vm->roles.end() && !seen->second.configured_digest.empty());
+        });
+    if (is_ready && cluster.now - vm->since >= job_begin_limit) return true;
+    are_all_ready = are_all_ready && is_ready;
+  }
+  return are_all_ready;
 }
 
 bool replaces_backed_up_disks(const ClusterState& cluster, const DesiredResource& before,

@@ -10,6 +10,9 @@
 
 namespace cierzo {
 
+// How long a job waits for a VM or a host. Waiting for other jobs has no limit.
+inline constexpr Duration job_begin_limit = std::chrono::minutes(10);
+
 // Returns the hosts that can run a task. Those that are drained or in maintenance come last.
 [[nodiscard]] std::vector<HostId> backup_hosts(const ClusterState& cluster);
 
@@ -21,15 +24,25 @@ namespace cierzo {
                                       std::optional<Duration> backup_waited = {});
 
 // Splits the job into parts and chooses their hosts. A restore already has its parts, so only their
-// hosts and images are filled in. `waited` is the time since the first reason to wait.
+// hosts and images are filled in. `waited` is the time since the first reason to wait. With
+// `may_omit_vms`, a backup goes ahead without the VMs that it has waited for in vain.
 [[nodiscard]] Assignment assign_job(const ClusterState& cluster, const jobs::Job& job,
-                                    Duration waited = {});
+                                    Duration waited = {}, bool may_omit_vms = false);
+
+// Returns what a backup with the job's parts lacks, as StoredBackup::missing.
+[[nodiscard]] std::vector<std::string> find_missing(const DesiredResource& desired,
+                                                    const jobs::Job& job);
+
+// True if a VM that the last backup lacks can be backed up now.
+[[nodiscard]] bool is_missing_vm_back(const ClusterState& cluster, const DesiredResource& desired,
+                                      const backup::History& history);
 
 // Returns the free memory of the host, which the test VMs of a verification may use.
 [[nodiscard]] std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host);
 
 // True if every instance that the backup policy covers has a VM, and the start scripts of its roles
-// have succeeded. The first scheduled backup waits for that.
+// have succeeded. The first scheduled backup waits for that, but only until one of those VMs has
+// run for `job_begin_limit`.
 [[nodiscard]] bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired);
 
 // True if changing the resource from `before` to `after` replaces a backed-up disk or volume by an

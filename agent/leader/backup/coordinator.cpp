@@ -12,7 +12,9 @@
 #include "agent/leader/selftest/jobs.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "election/catalog/format_level.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
 #include "resources/reconciler/steps/storage/lost_disk.hpp"
@@ -21,8 +23,6 @@
 namespace cierzo {
 namespace {
 
-// How long a job waits for a VM or a host. Waiting for other jobs has no limit.
-constexpr Duration job_begin_limit = std::chrono::minutes(10);
 constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 // Seconds. A verification is expensive, and usually fails again.
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
@@ -82,6 +82,19 @@ std::string describe_success(const jobs::Job& job, const jobs::Status& result) {
   }
 }
 
+bool has_incomplete_backups_level(const JobRound& round) {
+  return election::format_level(round.catalog) >= incomplete_backups_level;
+}
+
+std::string describe_incomplete(const jobs::Job& job, const std::vector<std::string>& missing) {
+  const auto is_disk = [](const std::string& entry) { return entry.starts_with(missing_disk); };
+  return describe_job(job) + " is incomplete: " + describe_missing(missing) + ". The rest is in " +
+         job.backup().repository() +
+         (std::ranges::any_of(missing, is_disk)
+              ? ". Move the data of a template's disk to `volumes`, or name it in `backup.exclude`"
+              : "");
+}
+
 // Begins a lineage if the backup needs one, and returns true in that case. A lineage that begins
 // before a rolling update has replaced the disks lasts only until the next VM is updated. Its name
 // ends with the number of outdated VMs, as in "3fa9c1d2-2".
@@ -102,8 +115,9 @@ bool uses_policy_repository(const DesiredResource& desired, const jobs::Job& job
   return !policy || policy->repository == job.backup().repository();
 }
 
-void note_saved_instances(const jobs::Job& job, backup::History& history) {
-  if (job.only_instance().empty()) history.clear_saved();
+void note_saved_instances(const jobs::Job& job, const jobs::Status& result,
+                          backup::History& history) {
+  if (job.only_instance().empty() && !lacks_vm(result.missing())) history.clear_saved();
   for (const backup::Part& part : job.parts()) {
     if (part.instance().empty()) continue;
     auto* saved =
@@ -122,14 +136,20 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
   const backup::Listed none, &listed = result.backups().empty() ? none : result.backups(0);
   const bool is_bad = job.kind() == jobs::VERIFY && listed.verification_failed();
   if (is_bad) history.set_distrusted(true);
-  if (ok && job.kind() == jobs::BACKUP) note_saved_instances(job, history);
+  const bool is_stored = job.kind() == jobs::BACKUP && (ok || !result.missing().empty());
+  if (is_stored) note_saved_instances(job, result, history);
   // The status is about the whole resource. One instance shows only that a backup is bad.
   const bool is_partial = job.kind() == jobs::VERIFY && !listed.only_instance().empty();
   if (is_partial || (!job.only_instance().empty() && !is_bad)) return;
   if (job.kind() == jobs::BACKUP) {
     history.set_backup_error(error);
-    if (ok || scheduled) history.set_backup_failures(ok ? 0 : history.backup_failures() + 1);
-    if (!ok) return history.set_backup_failed_at(now);
+    // Another attempt would lack the same disks and images.
+    const bool is_done = is_stored && !lacks_vm(result.missing());
+    if (is_done || scheduled)
+      history.set_backup_failures(is_done ? 0 : history.backup_failures() + 1);
+    if (!is_done) history.set_backup_failed_at(now);
+    if (!is_stored) return;
+    *history.mutable_missing() = result.missing();
     history.set_last_id(job.backup().id());
     history.set_last_at(job.started_at());
     history.set_latest_time(std::max(history.latest_time(), job.started_at()));
@@ -279,6 +299,9 @@ jobs::Task BackupCoordinator::make_task_for_part(JobRound& round, const jobs::Jo
   if (const DesiredResource* desired = find_declared(round.cluster(), job.resource())) {
     set_keep_counts(task, *desired->resource);
     if (job.kind() != jobs::PRUNE) *task.mutable_declaration() = to_declaration(*desired);
+    if (job.kind() == jobs::BACKUP && part == 0) {
+      for (std::string& entry : find_missing(*desired, job)) task.add_missing(std::move(entry));
+    }
   }
   return task;
 }
@@ -372,8 +395,12 @@ void BackupCoordinator::compensate_clock_jump(JobRound& round) {
 bool BackupCoordinator::is_backup_due(JobRound& round, const DesiredResource& desired,
                                       const backup::History& history, std::int64_t now) const {
   const BackupPolicy& policy = *desired.resource->backup;
-  const ScheduleState state{history.backup_scheduled_at(), history.backup_failed_at(),
-                            history.backup_failures()};
+  ScheduleState state{history.backup_scheduled_at(), history.backup_failed_at(),
+                      history.backup_failures()};
+  // A retry of an incomplete backup is useless until a VM that it lacks is back.
+  if (lacks_vm(history.missing()) && history.last_at() >= state.scheduled_at &&
+      !is_missing_vm_back(round.cluster(), desired, history))
+    state.failures = 0;
   bool is_due = is_run_due(policy.every, backup_first_retry, state, now);
   if (!policy.at.empty()) {
     // A backup at the wrong hour is better than none. The status names a missing zone.
@@ -446,8 +473,10 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   }
   const Time now = deps_.executor.now();
   const Duration waited = now - transient.waiting_since.value_or(now);
-  const auto assign = [job, waited](const ClusterState& then) {
-    return assign_job(then, job, waited);
+  // An older host would store the backup without saying what it lacks.
+  const bool may_omit_vms = has_incomplete_backups_level(round);
+  const auto assign = [job, waited, may_omit_vms](const ClusterState& then) {
+    return assign_job(then, job, waited, may_omit_vms);
   };
   // Only a restore places VMs.
   const std::optional<Assignment> assigned =
@@ -503,8 +532,9 @@ void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
   if (job.kind() == jobs::RESTORE)
     return polled.error.empty() ? switch_disks(round, std::move(job))
                                 : abort(round, job, polled.error);
-  // The kinds whose result lists backups have one part.
-  const jobs::Status result = polled.statuses.empty() ? jobs::Status() : polled.statuses.back();
+  // The kinds whose result lists backups have one part. A backup's first part says what it lacks.
+  jobs::Status result = polled.statuses.empty() ? jobs::Status() : polled.statuses.front();
+  if (!polled.error.empty()) result.clear_missing();
   if ((job.kind() == jobs::VERIFY || job.kind() == jobs::EXTRACT) && !result.backups().empty())
     details.set_id(result.backups(0).id());
   if (!polled.error.empty()) jobs_.cancel_tasks(job);
@@ -565,6 +595,11 @@ void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::st
                                    const jobs::Status& result) {
   job.set_state(error.empty() ? jobs::SUCCEEDED : jobs::FAILED);
   job.set_message(error.empty() ? describe_success(job, result) : describe_failure(job, error));
+  // The backup is stored, but a script that has asked for it must not take it for a whole one.
+  if (!result.missing().empty()) {
+    job.set_state(jobs::FAILED);
+    job.set_message(describe_incomplete(job, {result.missing().begin(), result.missing().end()}));
+  }
   const DesiredResource* desired =
       round.resource_of(job) ? find_declared(round.cluster(), job.resource()) : nullptr;
   if (desired != nullptr && job.kind() == jobs::RESTORE && error.empty()) {
@@ -581,6 +616,7 @@ void BackupCoordinator::finish_job(JobRound& round, jobs::Job job, const std::st
   if (desired != nullptr && !was_canceled(job) && uses_policy_repository(*desired, job)) {
     backup::History history = edited_.histories[job.resource()];
     note_result(job, result, deps_.wall_seconds(), cluster_id(), history);
+    if (!has_incomplete_backups_level(round)) history.clear_missing();
     put_history(round, job.resource(), history);
   }
   // The record of a failed job keeps only its hosts, which may have left locks.

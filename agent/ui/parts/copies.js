@@ -42,6 +42,10 @@ function draw_schedule({values}) {
   return make("p", {class: "none lead"}, to ? `Schedule: ${when}, to ${to}.` : "No schedule.");
 }
 
+const draw_missing = ({missing}) => missing?.length > 0 &&
+  make("small", {title: missing.join("\n")}, state("warn", "incomplete"), " without ",
+       first_of(missing));
+
 export function backup_section(view, resource, instance) {
   if (!session()) return section("Backups", null, note("Sign in to list the backups."));
   const load = async () =>
@@ -70,7 +74,8 @@ export function backup_section(view, resource, instance) {
            newest_first(answer.backups, "created_at", instance), answer.message || "No backups.", {
              Made:
                (row) => [date(row.created_at),
-                         make("small", {}, dotted(row.id, row.repository, size(row.size_bytes)))],
+                         make("small", {}, dotted(row.id, row.repository, size(row.size_bytes))),
+                         draw_missing(row)],
              Of: (row) => [subject_of(row),
                            row.other_cluster && make("small", {}, "of another cluster")],
              Verified: (row) => (row.verification_failed ? state("bad", "failed")

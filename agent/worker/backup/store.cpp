@@ -45,9 +45,11 @@ class PartWriter {
     const std::string path = directory_.path + "/" + backup_manifest_name;
     write_whole_file(path, api::to_json(manifest_));
     files_.insert(path);
+    part_.missing.assign_range(task_.missing());
     const Restic::Stored stored =
         context_.repository.store_files({files_.begin(), files_.end()}, part_tags(label_, part_));
     context_.result.set_added_bytes(context_.result.added_bytes() + stored.added_bytes);
+    *context_.result.mutable_missing() = task_.missing();
     // The part is committed, so nothing may fail it. The earlier record stays correct.
     if (next_chain_) (void)guarded([&] { record->replace(*next_chain_); });
   }

@@ -132,6 +132,19 @@ void warn_of_partial_backups(const std::vector<StoredBackup>& backups, const Sto
   }
 }
 
+// The restored VMs would meet one with newer data or with none, so the administrator must choose.
+[[noreturn]] void refuse_incomplete_newest(const std::vector<StoredBackup>& backups,
+                                           const StoredBackup& newest) {
+  std::string earlier;
+  for (const StoredBackup& backup : backups_of(backups, {})) {
+    if (backup.complete && backup.cluster == newest.cluster && !lacks_vm(backup.missing))
+      earlier = "--id " + backup.id + " of " + format_wall_time(backup.time) + " for all VMs, or ";
+  }
+  refuse("the newest backup of " + newest.owner +
+         " is incomplete: " + describe_missing(newest.missing) + "; choose " + earlier + "--id " +
+         newest.id + " of " + format_wall_time(newest.time) + " for the VMs that it has");
+}
+
 // Another cluster may have an unrelated resource of the same name, so the choice between two other
 // clusters is the administrator's. The result has no ID if there is no backup.
 StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskContext& context) {
@@ -163,8 +176,10 @@ StoredBackup choose_newest(const std::vector<StoredBackup>& backups, const TaskC
     context.control.warn(task.resource() + " was deleted or lost a disk after backup " + earlier +
                          "; for the data from before that, use --id " + earlier);
   }
-  if (task.kind() == jobs::INSPECT && task.only_instance().empty())
+  if (task.kind() == jobs::INSPECT && task.only_instance().empty()) {
+    if (lacks_vm(newest[0].missing)) refuse_incomplete_newest(backups, newest[0]);
     warn_of_partial_backups(backups, newest[0], context);
+  }
   return newest[0];
 }
 
@@ -231,10 +246,15 @@ OpenBackup::OpenBackup(const TaskContext& context) : context_(context) {
              named != backups.end()) {
     stored_ = *named;
   }
+  // The tasks of a restore would each repeat the warning of its request.
+  if (!stored_.missing.empty() && task.kind() != jobs::RESTORE) {
+    context.control.warn("backup " + stored_.id +
+                         " is incomplete: " + describe_missing(stored_.missing));
+  }
   if (stored_.complete) return;
   refuse(FailureKind::not_found,
          (stored_.id.empty() ? "there is no backup" + (id.empty() ? "" : " " + id) + where
-                             : "backup " + id + where + " is incomplete") +
+                             : "backup " + id + where + " is unfinished or damaged") +
              "; see: agentctl backup list");
 }
 
@@ -373,6 +393,7 @@ backup::Listed to_listed(const StoredBackup& stored) {
   listed.set_sequence(stored.sequence);
   listed.set_origin(stored.origin);
   listed.set_only_instance(stored.only_instance);
+  listed.mutable_missing()->Assign(stored.missing.begin(), stored.missing.end());
   listed.set_frozen(true);
   for (const auto& [index, part] : stored.parts) {
     if (!part.instance.empty()) listed.add_instances(part.instance);

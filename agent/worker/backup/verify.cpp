@@ -62,14 +62,16 @@ int check_group(const TaskContext& context, OpenBackup& opened, const DesiredRes
   require_memory(instances, context, memory_timeout);
   const WorkDirectory directory(context.driver, context.task.id() + ".vms");
   std::map<InstanceName, FetchedDisks> disks;
+  const bool lacks_vms = lacks_vm(opened.stored().missing);
   for (const Instance& instance : instances) {
     const std::string& name = instance.name.value;
     const std::string prefix = "/" + name + ".";
     if (opened.has_disks(name)) {
       disks[instance.name] = opened.fetch_disks(name, directory.path + prefix);
     } else if (!storage_traits(instance.disk).managed) {
-      refuse(name + " has a shared disk that is not in the backup; add its role to `backup.roles`");
-    } else if (instance.stateful && !opened.stored().only_instance.empty()) {
+      refuse(name + " has a shared disk that is not in the backup" +
+             (lacks_vms ? "" : "; add its role to `backup.roles`"));
+    } else if (instance.stateful && (lacks_vms || !opened.stored().only_instance.empty())) {
       context.control.warn(name + " is not in the backup, so its test VM has empty disks");
     }
     std::uint32_t mode = 0;
@@ -146,6 +148,8 @@ void verify_backup(const TaskContext& context) {
   const bool is_damaged = outcome.kind == FailureKind::damaged;
   if (outcome.kind == FailureKind::no_capacity || !(has_booted || is_damaged))
     throw Refused{outcome};
+  // The empty disks of a missing VM may be the cause.
+  if (!outcome.ok() && !is_damaged && lacks_vm(opened.stored().missing)) throw Refused{outcome};
   // Retention keeps the newest verified backup, which must not be one that is verified in part.
   if (!is_whole && !is_damaged) {
     if (!outcome.ok()) throw Refused{outcome};

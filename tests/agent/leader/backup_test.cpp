@@ -49,6 +49,13 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     vm.readiness = Readiness::ready;
     vm.has_local_disk = true;
   }
+  // Declares a second VM, in a cluster that may make incomplete backups.
+  void declare_two_vms() {
+    catalog_.entries[election::format_level_key] = "2";
+    resource_.roles[{"db"}].slots.push_back({"10.0.0.2", "a.qcow2", 2});
+    add_vm("shop-db-2");
+    declare();
+  }
   void declare() {
     catalog_.entries[resource_key(resource_.name)] = encode_record(resource_);
     change_leader();
@@ -60,6 +67,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
     state.unreadable = desired_.unreadable();
     state.hosts = {host_};
     state.observed = vms_;
+    state.now = executor_.now();
     return state;
   }
   void change_leader() {
@@ -135,6 +143,7 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
   std::map<std::string, Time> tasks_;  // When each one ends.
   std::vector<jobs::Task> started_;
   std::vector<std::string> canceled_, hooks_;
+  std::map<std::string, std::string> errors_;  // These tasks fail at once.
   Duration task_takes_ = 20s, cleanup_takes_ = 0s;
   std::uint64_t free_memory_kib_ = 0;
   bool fails_ = false, silent_ = false, damaged_ = false;
@@ -162,7 +171,13 @@ class BackupJobs : public ::testing::Test, PeerSender, CatalogWriter, EventSink,
       status.add_backups()->set_time(7);
       status.mutable_backups(0)->set_verification_failed(damaged_);
       for (const jobs::Task& task : started_) {
-        if (task.id() == id) status.mutable_backups(0)->set_id(task.backup());
+        if (task.id() != id) continue;
+        status.mutable_backups(0)->set_id(task.backup());
+        *status.mutable_missing() = task.missing();
+      }
+      if (errors_.contains(id)) {
+        status.set_state(jobs::FAILED);
+        status.set_message(errors_[id]);
       }
     }
     executor_.post([this, to, reply] { leader_->received(to, {reply.SerializeAsString()}); });
@@ -539,12 +554,66 @@ TEST_F(BackupJobs, ABackupRunsBesideACatchUpButNotBesideAMirror) {
   EXPECT_FALSE(begins(SyncMethod::bitmap, State::failed)) << "the detachment is due";
 }
 
-TEST_F(BackupJobs, AManualBackupNamesTheDisksThatItLeavesOut) {
-  ClusterState state = cluster();
-  state.desired[0].instances.edit()[0].external_disks.push_back({"/data.qcow2", false});
-  jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
-  job.set_user("alice");
-  EXPECT_NE(assign_job(state, job).warnings.at(0).find("/data.qcow2"), std::string::npos);
+TEST_F(BackupJobs, AStoredPolicyThatLacksADiskAndAnImageMakesIncompleteBackups) {
+  resource_.domain_template =
+      "<domain><devices><disk type='file' device='disk'><target dev='vda'/></disk><disk "
+      "type='block' device='disk'><source dev='/dev/sdb'/></disk></devices></domain>";
+  host_.images.clear();
+  declare();
+  run_for(50min);
+  EXPECT_EQ(started(jobs::BACKUP), 1) << "a retry would lack the same";
+  EXPECT_EQ(started(jobs::PRUNE), 1);
+  ASSERT_EQ(hooks_.size(), 1U);
+  EXPECT_TRUE(hooks_[0].contains("is incomplete: it lacks the disk /dev/sdb, the image a.qcow2"))
+      << hooks_[0];
+  EXPECT_EQ(history().backup_error(), hooks_[0]);
+  EXPECT_NE(history().last_id(), "");
+  EXPECT_TRUE(history().missing().empty()) << "format level 1 lacks the field";
+  resource_.backup->exclude = {"/dev/sdb"};
+  host_.images["a.qcow2"] = "d";
+  declare();
+  run_for(15min);
+  EXPECT_EQ(history().backup_error(), "");
+}
+
+TEST_F(BackupJobs, AVmThatIsDownIsLeftOutAndBackedUpWhenItIsBack) {
+  declare_two_vms();
+  run_for(59min);
+  vms_.pop_back();
+  started_.clear();
+  run_for(30min);
+  ASSERT_EQ(started(jobs::BACKUP), 1);
+  EXPECT_EQ(started_[0].part().instance(), "shop-db-1");
+  EXPECT_EQ(history().missing().at(0), "VM shop-db-2");
+  EXPECT_EQ(history().saved_size(), 2) << "the VM still has its earlier backup";
+  add_vm("shop-db-2");
+  run_for(1min, true);
+  EXPECT_EQ(started(jobs::BACKUP), 3);
+  EXPECT_TRUE(history().missing().empty());
+  EXPECT_EQ(history().backup_error(), "");
+}
+
+TEST_F(BackupJobs, AVmThatNeverStartsOnlyDelaysTheFirstBackup) {
+  declare_two_vms();
+  vms_.pop_back();
+  vms_[0].since = executor_.now();
+  run_for(9min);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
+  run_for(3min);
+  EXPECT_EQ(started(jobs::BACKUP), 1);
+}
+
+TEST_F(BackupJobs, AVmIsLeftOutAfterTenMinutesOfAFullCopyButNotAtLevel1) {
+  declare_two_vms();
+  commit({{election::format_level_key, "1"}});
+  vms_[1].primary.links = {{ReplicaLink::State::copying, 1}};
+  run_for(11min);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
+  commit({{election::format_level_key, "2"}});
+  run_for(8min);
+  EXPECT_EQ(started(jobs::BACKUP), 0);
+  run_for(3min);
+  EXPECT_EQ(started(jobs::BACKUP), 1);
 }
 
 TEST_F(BackupJobs, BackupsFromBeforeARollingUpdateAreNotDisplacedByLaterOnes) {
