@@ -12,7 +12,7 @@
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/runtime/clock.hpp"
-#include "resources/backup/cancellation.hpp"
+#include "resources/backup/directory.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/ipv4.hpp"
@@ -24,11 +24,6 @@ namespace {
 
 constexpr std::size_t password_bytes_max = 1024;
 constexpr Duration backup_query_limit = std::chrono::minutes(10);
-// The loss of a replica, the begin of the next sync and its end can each cancel one backup.
-constexpr int backup_repeats_max = 3;
-// The other tasks of a canceled backup must end before the next one begins. These polls take 30 s,
-// as does the pause after a scheduled backup.
-constexpr int polls_before_repeat = 60;
 
 struct BackupOptions : WaitOptions {
   BackupOptions() { timeout = {}; }
@@ -168,36 +163,8 @@ BackupOptions with_resolved_name(const Context& context, BackupOptions options) 
   return options;
 }
 
-// Waits before a backup is repeated. Returns false if the job has ended for another reason than a
-// change of a replica, or if the time is over.
-bool await_repeat(Waiting& waiting, const api::JobRow& job) {
-  if (job.state() != api::JobState::failed || !job.message().contains(replica_change_cause))
-    return false;
-  waiting.print_line(job.message() + "; waiting to try again");
-  for (int polls = 0; polls < polls_before_repeat; ++polls) {
-    if (!waiting.again()) return false;
-  }
-  return true;
-}
-
-// A sync never waits for a backup, so a backup that it has canceled is repeated as a new job.
-int run_backup_create(Context& context, const BackupOptions& given) {
-  BackupOptions options = with_resolved_name(context, given);
-  if (options.no_wait) return run_job(context, options, "POST", "");
-  Waiting waiting(context, given.timeout);
-  for (int repeats = 0;; ++repeats) {
-    api::BackupAnswer answer = ask_until_answered(context, "POST", "", backup_request(options));
-    api::JobRow& job = *answer.mutable_job();
-    job = JobFollower(context, job, options.timeout).await_end();
-    if (repeats == backup_repeats_max || !await_repeat(waiting, job)) {
-      require_success(context, job);
-      answer.set_message(job.message());
-      return print_message(context, answer);
-    }
-    if (given.timeout.count() == 0) continue;
-    const auto elapsed = std::chrono::floor<std::chrono::seconds>(waiting.elapsed());
-    options.timeout = std::max(given.timeout - elapsed, std::chrono::seconds(1));
-  }
+int run_backup_create(Context& context, const BackupOptions& options) {
+  return run_job(context, with_resolved_name(context, options), "POST", "");
 }
 
 int run_backup_verify(Context& context, const BackupOptions& options) {

@@ -14,6 +14,7 @@
 #include "agent/proto/json.hpp"
 #include "election/catalog/format_level.hpp"
 #include "monitor/inventory/cluster_clock.hpp"
+#include "resources/backup/cancellation.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/common/text.hpp"
@@ -23,6 +24,10 @@
 namespace cierzo {
 namespace {
 
+// No schedule tries a user's backup again, so its repetition outwaits a long sync or migration.
+constexpr Duration repeat_begin_limit = std::chrono::hours(24);
+// The loss of a replica, the begin of the next sync and its end can each cancel one backup.
+constexpr std::uint32_t backup_repeats_max = 6;
 constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 // Seconds. A verification is expensive, and usually fails again.
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
@@ -481,7 +486,9 @@ void BackupCoordinator::assign_hosts(JobRound& round, jobs::Job job) {
   // Only a restore places VMs.
   const std::optional<Assignment> assigned =
       job.kind() == jobs::RESTORE ? round.compute(job, assign) : assign(round.cluster());
-  if (!assigned || wait_or_abort(round, job, *assigned, job_begin_limit)) return;
+  const Duration limit =
+      job.backup().repeats() > 0 && !job.user().empty() ? repeat_begin_limit : job_begin_limit;
+  if (!assigned || wait_or_abort(round, job, *assigned, limit)) return;
   const Assignment& assignment = *assigned;
   transient = {};
   job.mutable_parts()->Assign(assignment.parts.begin(), assignment.parts.end());
@@ -519,6 +526,12 @@ void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
     if (jobs_.is_unknown_to_host(task_id(job, part))) polled.error = unusable;
   }
   if (polled.error.empty() && !polled.all_succeeded) return;
+  const auto interrupted =
+      std::ranges::find_if(polled.statuses, has_given_way, &jobs::Status::message);
+  // A self-test removes only the backup whose ID it has recorded.
+  if (interrupted != polled.statuses.end() && job.backup().repeats() < backup_repeats_max &&
+      has_incomplete_backups_level(round) && !jobs_.selftests().has_marker(job.resource()))
+    return repeat_backup(round, std::move(job), interrupted->message());
   jobs::BackupJob& details = *job.mutable_backup();
   for (const jobs::Status& status : polled.statuses) {
     details.set_unfrozen(details.unfrozen() || status.unfrozen());
@@ -539,6 +552,17 @@ void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
     details.set_id(result.backups(0).id());
   if (!polled.error.empty()) jobs_.cancel_tasks(job);
   finish_job(round, std::move(job), polled.error, result);
+}
+
+// The new ID keeps the parts of two attempts out of one backup.
+void BackupCoordinator::repeat_backup(JobRound& round, jobs::Job job, const std::string& cause) {
+  if (!round.end_tasks(job)) return;
+  append_line(*job.mutable_output(), cause + ", and begins again");
+  job.mutable_backup()->set_repeats(job.backup().repeats() + 1);
+  job.mutable_backup()->set_id(deps_.random_id().substr(0, 8));
+  job.clear_parts();
+  job.clear_started_at();
+  enter_state(round, job, jobs::WAITING);
 }
 
 // Several instances are switched while all are stopped, so that none sees another's newer data.

@@ -51,6 +51,8 @@ class BackupCoordinator final : public JobKind {
                                    const backup::History& history, std::int64_t now) const;
   void assign_hosts(JobRound& round, jobs::Job job);
   void poll_tasks(JobRound& round, jobs::Job job);
+  // Lets a backup that has given way to a sync or a migration wait again, under a new ID.
+  void repeat_backup(JobRound& round, jobs::Job job, const std::string& cause);
   void switch_disks(JobRound& round, jobs::Job job);
   // `canceled` is the reason of a job that is to end, and is usually empty.
   void await_switch(JobRound& round, jobs::Job job, const std::string& canceled);

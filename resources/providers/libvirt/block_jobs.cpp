@@ -135,7 +135,7 @@ void BlockJobs::begin_migration(DomainFound domain, const MigrationSockets& sock
       !removed_.wait_for(lock, capture_end_limit, [&] { return !scrubs_.contains(name); })) {
     refuse(FailureKind::timeout, "the scrub of " + name.value + " has not ended yet");
   }
-  release_disks(name, "the live migration");
+  release_disks(name, migration_cause);
   if (is_unfinished_ && is_unfinished_(name)) {
     refuse(FailureKind::timeout, "a backup has yet to thaw " + name.value +
                                      " or to run its `post_backup`; check its guest agent");

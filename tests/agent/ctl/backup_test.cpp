@@ -64,49 +64,6 @@ TEST_F(Ctl, AFailedBackupJobIsNotFoundOnlyIfAListingLacksItsBackup) {
   EXPECT_EQ(run({"backup", "create", "db"}), exit_failed);
 }
 
-class BackupCreate : public Ctl {
- protected:
-  // Runs the command against jobs that end in these ways. The last way repeats.
-  int create(const std::vector<std::string>& ends, const std::string& option = "--full") {
-    request_ids_.clear();
-    intercept_ = [this, ends](const api::ApiRequest& request) -> std::optional<ApiResponse> {
-      if (request.method == "POST") {
-        const auto body = api::from_json<api::BackupRequest>(request.body);
-        request_ids_.insert(std::get<api::BackupRequest>(body).request_id());
-        return ApiResponse{200, api::to_json(message<api::BackupAnswer>("job {id: 'j'}"))};
-      }
-      if (!request.target.starts_with("/v1/jobs/j")) return std::nullopt;
-      const std::string& end = ends.at(std::min(request_ids_.size(), ends.size()) - 1);
-      return ApiResponse{200, api::to_json(message<api::JobRow>("id: 'j' " + end))};
-    };
-    return run({"backup", "create", "db", option});
-  }
-
-  std::set<std::string> request_ids_;  // The leader makes one job for each ID.
-  const std::string canceled_ =
-      "state: failed message: 'the backup was canceled because of a change of the replica of db-1'";
-};
-
-TEST_F(BackupCreate, RepeatsABackupThatAChangeOfTheReplicaHasCanceled) {
-  EXPECT_EQ(create({canceled_, canceled_, "state: succeeded message: 'it is complete'"}), exit_done)
-      << err_;
-  EXPECT_EQ(request_ids_.size(), 3U);
-  EXPECT_TRUE(out_.ends_with("it is complete\n")) << out_;
-}
-
-TEST_F(BackupCreate, GivesUpAfterThreeRepeats) {
-  EXPECT_EQ(create({canceled_}), exit_failed);
-  EXPECT_EQ(request_ids_.size(), 4U);
-  EXPECT_NE(err_.find("a change of the replica"), std::string::npos) << err_;
-}
-
-TEST_F(BackupCreate, RepeatsNothingElse) {
-  EXPECT_EQ(create({"state: failed message: 'it was canceled by alice'"}), exit_failed);
-  EXPECT_EQ(request_ids_.size(), 1U);
-  EXPECT_EQ(create({canceled_}, "--no-wait"), exit_done);
-  EXPECT_EQ(request_ids_.size(), 1U);
-}
-
 class BackupExtract : public Ctl {
  protected:
   // Extracts /etc into the test's directory, from a job that sends this one piece.

@@ -616,6 +616,37 @@ TEST_F(BackupJobs, AVmIsLeftOutAfterTenMinutesOfAFullCopyButNotAtLevel1) {
   EXPECT_EQ(started(jobs::BACKUP), 1);
 }
 
+TEST_F(BackupJobs, AUsersBackupIsRepeatedAfterTheSyncThatHasCanceledIt) {
+  resource_.backup.reset();
+  declare_two_vms();
+  jobs::Job job = leader_->backups().make_job("manual", jobs::BACKUP, "shop", "nas");
+  job.set_user("alice");
+  commit({{job_key(job.id()), job.SerializeAsString()}});
+  run_for(5s);
+  errors_["manual.1"] = "the backup was canceled because of a change of the replica of shop-db-2";
+  for (Observed& vm : vms_) vm.primary.links = {{ReplicaLink::State::copying, 1}};
+  run_for(3h);
+  EXPECT_TRUE(std::ranges::contains(canceled_, "manual.0"));
+  for (Observed& vm : vms_) vm.primary.links.clear();
+  run_for(1min, true);
+  job = leader_->records().at("manual");
+  EXPECT_EQ(job.state(), jobs::SUCCEEDED) << job.message();
+  ASSERT_EQ(started(jobs::BACKUP), 4);
+  EXPECT_NE(job.backup().id(), started_.front().backup());
+  EXPECT_EQ(job.backup().id(), started_.back().backup());
+  EXPECT_TRUE(hooks_.empty());
+}
+
+TEST_F(BackupJobs, ABackupThatAlwaysGivesWayFailsInTheEnd) {
+  commit({{election::format_level_key, "2"}});
+  for (int polls = 0; polls < 100 && hooks_.empty(); ++polls) {
+    run_for(1s);
+    errors_[started_.back().id()] = "the backup was canceled because of the live migration of db";
+  }
+  EXPECT_EQ(started(jobs::BACKUP), 7);
+  EXPECT_EQ(hooks_.size(), 1U);
+}
+
 TEST_F(BackupJobs, BackupsFromBeforeARollingUpdateAreNotDisplacedByLaterOnes) {
   vms_[0].spec = cluster().desired[0].instances[0].spec;
   resource_.roles[{"db"}].slots[0].image = "b.qcow2";

@@ -61,8 +61,9 @@ def storing_job(cluster):
 
 
 def assert_canceled_by_the_sync(cluster, job_id):
-    row = backups.ended(cluster, job_id)
-    assert row["state"] == "failed" and "a change of the replica" in row["message"], row
+    cluster.wait_until(
+        lambda: "a change of the replica" in cluster.agentctl(cluster.leader(), "job", "show", job_id),
+        backups.SECONDS, "the backup begins again")
 
 
 def test_a_comparison_begins_during_a_backup(cluster, vm):
@@ -85,6 +86,7 @@ def test_a_comparison_begins_during_a_backup(cluster, vm):
     assert job["type"] == "backup", "the replica gets a full copy"
     assert "needs only the blocks that differ" in cluster.agentctl(cluster.leader(), "events")
     assert_canceled_by_the_sync(cluster, job_id)
+    cluster.agentctl(cluster.leader(), "job", "cancel", job_id, seconds=backups.SECONDS)
 
 
 @pytest.fixture(scope="module", name="sync")
@@ -123,7 +125,7 @@ def sync_with_two_backups(cluster, vm):
     return {"backup": row["backup"], "records": before, "command": command}
 
 
-def test_agentctl_repeats_the_backup_that_the_sync_has_canceled(cluster, sync):
+def test_the_backup_that_the_sync_has_canceled_is_repeated(cluster, sync):
     row = sync["command"].result()["job"]
     assert row["state"] == "succeeded", row
     assert [listed["id"] for listed in backups.listed(cluster, "--repo", "slow")] == [row["backup"]]

@@ -78,6 +78,17 @@ def assert_interrupted(cluster, job_id, cause):
     assert job_id not in [backup["id"] for backup in listed(cluster, "--repo", "nas")]
 
 
+def assert_repeated(cluster, job_id, cause):
+    """Checks that a backup succeeds under a new ID, and has the guest's data."""
+    row = ended(cluster, job_id)
+    assert row["state"] == "succeeded" and row["backup"] != job_id, row
+    assert f"because of {cause}" in cluster.agentctl(cluster.leader(), "job", "show", job_id)
+    assert job_id not in [backup["id"] for backup in listed(cluster, "--repo", "nas")]
+    copy = cluster.directory / row["backup"]
+    backup(cluster, "extract", "db", "/store/table", copy, "--id", row["backup"])
+    assert copy.read_text("utf-8") == "current\n"
+
+
 def guest(store):
     """The VM's guest agent."""
     return samples.ManagedVm(store.primary(), store.name)
@@ -101,21 +112,21 @@ def test_the_backup_after_a_canceled_one_has_all_changes(cluster, store):
     assert copy.read_text("utf-8") == "unsaved\n"
 
 
-def test_a_backup_is_canceled_for_a_degrading_replica(cluster, store):
+def test_a_backup_is_repeated_after_the_loss_of_a_replica(cluster, store):
     replica, pid = store.wait_until_in_sync(), store.pid()
     job_id = begin(cluster, *SLOW, step="storing the root disk")
     os.kill(replica.server, signal.SIGKILL)
-    assert_interrupted(cluster, job_id, "because of a change of the replica")
+    assert_repeated(cluster, job_id, "a change of the replica")
     store.shell("touch /data/written && sync")
     assert store.pid() == pid
 
 
-def test_a_backup_is_canceled_for_a_live_migration(cluster, store):
+def test_a_backup_is_repeated_after_a_live_migration(cluster, store):
     source, boot = store.primary(), store.shell("cat /proc/sys/kernel/random/boot_id")
     job_id = begin(cluster, *SLOW, step="storing the root disk")
     cluster.agentctl(cluster.leader(), "host", "drain", source.name, "--yes", seconds=backups.SECONDS)
     cluster.agentctl(cluster.leader(), "host", "undrain", source.name)
-    assert_interrupted(cluster, job_id, "was canceled because of")
+    assert_repeated(cluster, job_id, "")
     assert store.primary() is not source
     assert store.shell("cat /proc/sys/kernel/random/boot_id") == boot
 
