@@ -272,7 +272,7 @@ def test_the_vm_is_detached_from_a_dead_replica_and_gets_a_new_one(host):
 def test_a_vm_that_apparmor_confines_is_backed_up_and_restored(host):
     """The second backup begins after libvirt has rewritten the VM's profile."""
     wait_until_in_sync(host)
-    host.type("agentctl backup repo add local /var/backups/cierzo")
+    host.type("agentctl backup repo add local /var/backups/cierzo --allow-local")
     for pattern in (4, 5):
         write(host, pattern)
         host.type("agentctl backup create safe")

@@ -112,7 +112,7 @@ def test_a_backup_is_restored(cluster):
     added = machine.shell(
         f"echo {backups.PASSWORD} >/run/password; {cluster.programs}/agentctl "
         "backup repo add local /var/backups/vms --password-file /run/password "
-        "2>&1; echo status $?")
+        "--allow-local 2>&1; echo status $?")
     assert added.endswith(b"status 0\n"), added
     shell(cluster, "echo saved >/store/table")
     agentctl(cluster, "backup", "create", "db", "--repo", "local")

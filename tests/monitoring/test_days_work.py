@@ -46,6 +46,7 @@ def page_with_a_repository(cluster):
         page.go("backups")
         page.begin("add_repository", name="nas", url=cluster.directory / "nas",
                    password=backups.PASSWORD)
+        page.click("[name=allow_local]")
         page.confirm()
         yield page
 

@@ -57,7 +57,7 @@ def test_its_backup_is_restored_with_the_data():
         cluster.has_run_previous = True
         cluster.start_agents()
         nas, leader = cluster.directory / "nas", cluster.leader()
-        backups.add_repository(cluster, "nas", nas)
+        backups.add_repository(cluster, "nas", nas, allow_local=False)
         cluster.agentctl(leader, "apply",
                          samples.write(cluster, "db.yaml", MANIFEST),
                          seconds=samples.BOOT_SECONDS)

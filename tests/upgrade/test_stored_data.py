@@ -75,7 +75,8 @@ def cluster_with_old_data():
         cluster.previous = {host.name for host in cluster.hosts}
         cluster.start_agents()
         cluster.wait_until_online()
-        backups.add_repository(cluster, "nas", cluster.directory / "nas")
+        backups.add_repository(cluster, "nas", cluster.directory / "nas",
+                               allow_local=False)
         cluster.records = {}
         for name in ADDRESSES:
             samples.apply(cluster, cluster.leader(), manifest(name))

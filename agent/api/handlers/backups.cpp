@@ -15,6 +15,7 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "resources/backup/directory.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 #include "resources/backup/rename.hpp"
@@ -253,6 +254,36 @@ std::string read_repository(const RepositoryChange& change, const backup::Reposi
   return {};
 }
 
+// Returns why the directory is not fit for a new repository, or an empty string. It returns none
+// while the hosts are looking. The first host leaves a marker for the others, and removes it again.
+std::optional<std::string> await_directory_check(Leader& leader, const std::vector<HostId>& hosts,
+                                                 const backup::Repository& repository,
+                                                 const std::string& request_id) {
+  using Check = backup::DirectoryCheck;
+  const auto run = [&](HostId host, Check::Step step) {
+    jobs::Task task = make_query(jobs::PROBE, repository, request_id);
+    task.mutable_check()->set_step(step);
+    task.mutable_check()->set_marker(task.id());
+    task.set_id(task.id() + "-" + std::to_string(step) + "-" + std::to_string(host.value));
+    return leader.jobs().run_query_task(host, task);
+  };
+  std::vector<DirectorySight> sights;
+  for (const HostId host : hosts) {
+    const jobs::Status* seen = run(host, host == hosts.front() ? Check::MARK : Check::LOOK);
+    if (seen == nullptr && host == hosts.front()) return std::nullopt;
+    if (seen == nullptr) continue;
+    const backup::Directory& found = seen->directory();
+    const std::string error = seen->state() != jobs::SUCCEEDED ? seen->message()
+                              : seen->has_directory()          ? ""
+                                                               : "its agent is too old for that";
+    sights.push_back(
+        {leader.host_name(host), error, found.is_local(), found.config(), found.has_marker()});
+  }
+  if (sights.size() < hosts.size() || run(hosts.front(), Check::UNMARK) == nullptr)
+    return std::nullopt;
+  return find_directory_problem(repository.url(), sights);
+}
+
 // One host opens or creates the repository. The others must then find it, or their backups fail.
 void add_repository(const Call& call, Leader& leader, const RepositoryChange& change) {
   const auto& all = leader.backups().records().repositories;
@@ -262,6 +293,17 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     return call.answer(refused(error, {}));
   if (!stored && all.size() >= repositories_max)
     return call.answer(refused("there are too many repositories", {}, "remove one first"));
+  const std::vector<HostId> hosts = backup_hosts(leader.cluster());
+  const bool is_directory = repository.url().starts_with('/');
+  if (!stored && is_directory && !change.allow_local() && !hosts.empty()) {
+    const auto problem = await_directory_check(leader, hosts, repository, change.request_id());
+    if (!problem) return answer_pending(call);
+    if (!problem->empty()) {
+      return call.answer(refused(
+          *problem + nothing_created, {},
+          "mount the same NAS there on every host or, if this is meant, add --allow-local"));
+    }
+  }
   // A repository that has vanished must not be replaced by an empty one in its mount point.
   const jobs::Kind open = stored ? jobs::LIST : jobs::INIT;
   const auto opened =
@@ -282,8 +324,6 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     answer.add_warnings("the hosts can delete from it; start its server with --append-only");
   }
   bool pending = false;
-  std::size_t failures = 0;
-  const std::vector<HostId> hosts = backup_hosts(leader.cluster());
   // The first host has opened a new repository, but any host may have opened a stored one.
   for (std::size_t i = stored ? 0 : 1; i < hosts.size(); ++i) {
     const std::string name = leader.host_name(hosts[i]);
@@ -292,17 +332,15 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
     pending = pending || seen == nullptr;
     if (seen == nullptr || seen->state() != jobs::FAILED) continue;
     answer.add_warnings("backups of the VMs on " + name + " will fail: " + seen->message());
-    ++failures;
   }
   if (pending) return answer_pending(call);
-  if (created && repository.url().starts_with('/') && failures > 0 &&
-      failures == hosts.size() - 1) {
-    *answer.mutable_message() +=
-        "\nOnly " + leader.host_name(hosts.front()) +
-        " finds it, so mount it on the other hosts. If the path is mistyped or is on that host's "
-        "own disk, run: agentctl backup repo remove " +
-        change.name();
+  const ClusterState cluster = leader.cluster();
+  for (const HostView& host : cluster.hosts) {
+    if (!stored && is_directory && !std::ranges::contains(hosts, host.id))
+      answer.add_warnings(host.name + " is offline; make sure that it has the directory too");
   }
+  if (change.allow_local() && call.cluster.format_level() >= incomplete_backups_level)
+    repository.set_allow_local(true);
   store_changes(call, {{repository_key(change.name()), repository.SerializeAsString()}},
                 to_json(answer));
 }

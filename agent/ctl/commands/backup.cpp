@@ -31,7 +31,7 @@ struct BackupOptions : WaitOptions {
   std::string instance, source, destination, volume, partition;
   std::optional<std::string> copy_name;
   std::vector<std::string> addresses;
-  bool yes = false, dry_run = false, all_clusters = false, full = false;
+  bool yes = false, dry_run = false, all_clusters = false, full = false, allow_local = false;
 };
 
 // Repeats the request while the cluster is reading the repository. `ending` follows /v1/backups.
@@ -295,6 +295,7 @@ int run_repo_add(Context& context, const BackupOptions& options) {
     throw Refusal{exit_failed, invalid, "for NFS or SMB, mount it on every host and give the path"};
   }
   change.set_url(options.url);
+  change.set_allow_local(options.allow_local);
   set_password(context, options, change);
   for (const char* name :
        {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION"}) {
@@ -317,8 +318,8 @@ int run_repo_add(Context& context, const BackupOptions& options) {
   api::BackupAnswer answer;
   try {
     answer = ask_until_answered(context, "POST", "/repositories", change);
-  } catch (const Refusal&) {
-    if (change.password_generated()) {
+  } catch (const Refusal& refusal) {
+    if (change.password_generated() && !refusal.message.ends_with(nothing_created)) {
       context.err << "If this command has created a repository, its password is "
                   << change.password() << "\n";
     }
@@ -492,7 +493,8 @@ std::vector<Option> declare_repo_add(BackupOptions& options) {
           Option("--password-file FILE", &options.password_file,
                  "File with the password, or - for standard input"),
           Option("--rate RATE", &options.rate,
-                 "Limit for each backup, such as 50MiB/s or 400Mbit/s (default: off)")};
+                 "Limit for each backup, such as 50MiB/s or 400Mbit/s (default: off)"),
+          Option("--allow-local", &options.allow_local, "Accept a directory that is not shared")};
 }
 
 std::vector<Option> declare_repo_change(BackupOptions& options) {

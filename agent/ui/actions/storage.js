@@ -169,7 +169,8 @@ export const storage_actions = {
         input("password", "Password",
               {type: "password", required: true, autocomplete: "new-password"}),
         input("key", "Access key (S3) or user (REST server)"),
-        input("secret", "Secret key (S3) or its password (REST server)", {type: "password"})
+        input("secret", "Secret key (S3) or its password (REST server)", {type: "password"}),
+        checkbox("allow_local", "Accept a directory that is not shared (--allow-local)")
       ],
       run: ({key, secret, ...values}) => post_backup("repositories", {
         action: "add",

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "agent/proto/json.hpp"
+#include "agent/worker/backup/directory_check.hpp"
 #include "agent/worker/backup/disks.hpp"
 #include "agent/worker/backup/tasks.hpp"
 #include "resources/desired/script_input.hpp"
@@ -163,6 +164,17 @@ BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& 
   return scripts;
 }
 
-void back_up_vm_disks(const TaskContext& context) { PartWriter(context).write(); }
+void back_up_vm_disks(const TaskContext& context) {
+  PartWriter(context).write();
+  // An unmounted NAS can uncover a repository that was once created below its mount point.
+  const backup::Repository& repository = context.task.repository();
+  if (context.task.part_index() == 0 && !repository.allow_local() &&
+      is_on_own_disk(repository.url(), context.state_directory)) {
+    context.control.warn("repository " + repository.name() +
+                         " is on a host's own disk, and would be lost with it; mount the NAS or, "
+                         "if that is meant, run: agentctl backup repo add " +
+                         repository.name() + " " + repository.url() + " --allow-local");
+  }
+}
 
 }  // namespace cierzo

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "agent/proto/json.hpp"
+#include "agent/worker/backup/directory_check.hpp"
 #include "agent/worker/backup/disks.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
@@ -217,6 +218,8 @@ void perform_backup_task(RunningTask& running, BackupDriver& driver, Transfers& 
       running.result.set_created(repository.open_or_create());
       [[fallthrough]];
     case jobs::PROBE:
+      if (task.has_check())
+        *running.result.mutable_directory() = check_directory(given.url(), task.check(), directory);
       return running.result.set_append_only(repository.is_append_only());
     case jobs::LIST:
       return list_complete(context);

@@ -62,7 +62,7 @@ generic:
     pool: [node2, node3]
     vm_mem: {0} GiB
     data: {{ips: 10.2.0.1-4, image: mini.qcow2, stateful: true, disk_mode: replicated}}
-    backup: {{repo: nas, every: 1m, keep: {{daily: 7}}}}
+    backup: {{repo: nas, every: 1m, keep: {{daily: 7}}, verify: off}}
 )",
                      1 + week % 2);
 }
@@ -148,6 +148,7 @@ class Run {
     change.set_request_id("first");
     change.set_url("/srv/backups");
     change.set_password("secret");
+    change.set_allow_local(true);
     // A client repeats the request until all hosts have answered.
     await("adding the repository", [&]() -> std::string {
       const auto reply =

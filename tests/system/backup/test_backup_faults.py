@@ -254,8 +254,6 @@ def test_a_full_or_missing_repository_is_named(cluster, store):
     first = cluster.hosts[0]
     added = backups.add_repository(cluster, "small", small)
     assert len(added["warnings"]) == 2 and "is missing" in added["warnings"][0]
-    creator, = [host for host in cluster.hosts if "config" in host.run("ls", small)]
-    assert f"Only {creator.name} finds it" in added["message"]
     if store.primary() is not first:
         assert "repository small" in failure(cluster, "create", "db", "--repo", "small")
         store.primary().run("cp", "-a", f"{cluster.directory}/nas/config",

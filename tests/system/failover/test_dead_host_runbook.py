@@ -9,12 +9,12 @@ from harness.root_shell import run_as_root
 
 
 def test_a_vm_whose_only_disk_is_on_a_dead_host_returns_from_its_backup():
-    with JoinedCluster() as cluster:
+    with backups.nas() as nas, JoinedCluster() as cluster:
         wiki = backups.Store(cluster.add_mini_image().form(), "wiki").apply("10.77.7.1", disk_mode="local")
         wiki.write("saved")
         dead = cluster.host(wiki.row()["host"])
         survivor = next(host for host in cluster.hosts if host is not dead)
-        names = {"node2": dead.name, "myweb-database-1": "wiki-vm-1", "/mnt/nas/backups": str(cluster.directory / "nas")}
+        names = {"node2": dead.name, "myweb-database-1": "wiki-vm-1", "/mnt/nas/backups": str(nas / "backups")}
 
         def follow(page, heading):
             # Without a terminal, nobody could answer the confirmation.

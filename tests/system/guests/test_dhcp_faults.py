@@ -114,7 +114,8 @@ def test_a_backup_is_verified_with_all_interfaces(cluster):
                           "disk_mode": "local", "health_check": "test -e /sys/class/net/eth1"},
                   pool=["node1"])
     leader = cluster.leader()
-    cluster.agentctl(leader, "backup", "repo", "add", "local", cluster.directory / "repository")
+    cluster.agentctl(leader, "backup", "repo", "add", "local", cluster.directory / "repository",
+                     "--allow-local")
     cluster.agentctl(leader, "backup", "create", "two", seconds=120)
     cluster.agentctl(leader, "backup", "verify", "two", seconds=180)
 

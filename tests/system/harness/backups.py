@@ -1,5 +1,6 @@
 """`agentctl backup` for tests, a small resource to back up, and a real S3 server."""
 
+import contextlib
 import json
 import os
 import re
@@ -32,9 +33,23 @@ def failure(cluster, *words):
     raise AssertionError(f"agentctl backup {words} should have failed: {answer}")
 
 
-def add_repository(cluster, name, url, *options, password=PASSWORD):
-    """Creates or adds a repository."""
+@contextlib.contextmanager
+def nas():
+    """Yields a directory with a file system of its own. The hosts that boot afterward share it."""
+    directory = enclosure.scratch() / "export"
+    directory.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
+    try:
+        yield directory
+    finally:
+        subprocess.run(["umount", "--lazy", directory], check=True)
+        directory.rmdir()
+
+
+def add_repository(cluster, name, url, *options, password=PASSWORD, allow_local=True):
+    """Creates or adds a repository. The hosts share the root file system, which needs the option."""
     file = samples.write(cluster, "password", password + "\n")
+    options += ("--allow-local",) * allow_local
     return backup(cluster, "repo", "add", name, url, "--password-file", file, *options)
 
 

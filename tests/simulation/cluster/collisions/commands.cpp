@@ -518,7 +518,7 @@ AdminRequest declare_initially(const Scene& scene) {
 AdminRequest add_repository(const Scene& scene, const std::string& name) {
   return admin::post("/v1/backups/repositories",
                      fmt::format(R"({{"action":"add","name":"{}","request_id":"{}",)"
-                                 R"("url":"/srv/backups","password":"secret"}})",
+                                 R"("url":"/srv/backups","password":"secret","allow_local":true}})",
                                  name, admin::new_id(scene)));
 }
 
