@@ -57,7 +57,7 @@ TEST(BackupPolicy, HasTimesOfDayInATimeZone) {
     return web_with("backup: {repo: nas, " + keys + "}").resource.value().backup.value();
   };
   const BackupPolicy nightly = policy_of("every: daily, at: '02:00', time_zone: Europe/Madrid");
-  EXPECT_EQ(to_string(nightly), "to nas, at 02:00 Europe/Madrid");
+  EXPECT_EQ(to_string(nightly), "to nas, at 02:00 Europe/Madrid, verify 1w");
   EXPECT_EQ(backup_minutes(nightly).size(), 7U);
   // The alert for an overdue backup must not fire on a weekend.
   EXPECT_EQ(policy_of("at: ['mon-fri 08:00', 'mon-fri 20:00'], time_zone: UTC").every, 60 * 3600);
