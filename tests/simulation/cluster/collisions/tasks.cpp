@@ -110,6 +110,10 @@ std::string SimulatedTasks::finish(HostId at, Task& task) {
   switch (order.kind()) {
     case jobs::BACKUP:
       store_backup(task);
+      *task.status.mutable_missing() = order.missing();
+      return {};
+    case jobs::PROBE:  // All hosts share the directory.
+      task.status.mutable_directory()->set_has_marker(true);
       return {};
     case jobs::LIST:
       for (const auto& [id, stored] : backups_) {
@@ -151,6 +155,7 @@ void SimulatedTasks::store_backup(const Task& task) {
   backup.listed.set_time(order.time());
   backup.listed.set_sequence(order.sequence());
   backup.listed.set_only_instance(order.only_instance());
+  if (order.part_index() == 0) *backup.listed.mutable_missing() = order.missing();
   backup.declaration = order.declaration();
   const std::string& instance = order.part().instance();
   if (!instance.empty() && backup.disks.emplace(instance, task.read).second)
