@@ -117,7 +117,7 @@ def prepare(reporter, *, for_vms=True, image="web"):
         progress.start()
         try:
             if for_vms:
-                run(str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES), "mini", image)
+                run(str(REPOSITORY / "resources" / "images" / "build"), "--for-tests", str(IMAGES), "mini", image)
                 probe = [enclosure.PYTHON, __file__, "--once", "--probe"]
                 if status := enclosure.run(probe):
                     raise subprocess.CalledProcessError(status, probe)

@@ -61,7 +61,7 @@ def run_enclosed(script, main, parser, prepare=None):
 
 def build(programs):
     """Builds the images, and the programs unless `programs` names others."""
-    commands = [[str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES)]]
+    commands = [[str(REPOSITORY / "resources" / "images" / "build"), "--for-tests", str(IMAGES)]]
     if not programs:
         commands += [["cmake", "--preset", "dev", "--log-level=WARNING"],
                      ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl",

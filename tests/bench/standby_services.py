@@ -137,7 +137,7 @@ class Debian:
     def build():
         """Installs the client's packages, and builds the image."""
         for command in (["tests/install", "tests/ordinary/packages"],
-                        ["resources/images/build", IMAGES, "mini"],
+                        ["resources/images/build", "--for-tests", IMAGES, "mini"],
                         ["tests/disks/build", IMAGES, "postgres"]):
             subprocess.run(command, cwd=REPOSITORY, stdout=sys.stderr, check=True)
 

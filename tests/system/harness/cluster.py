@@ -103,7 +103,7 @@ class Cluster:
         self.outside, self.witnesses = set(outside), set(witnesses)
         self.images = images
         if not (images / "mini.qcow2").exists():  # An enclosure has no network to build them with.
-            raise RuntimeError(f"no images: run resources/images/build {images} first")
+            raise RuntimeError(f"no images: run resources/images/build --for-tests {images} first")
         self.virtualization = accelerator or virtualization.probe(images,
                                                                   CACHE / "virtualization.json")
         self.directory = enclosure.scratch() / "hosts"

@@ -37,8 +37,9 @@ class Guide:
 
 
 def read_guide(page):
-    """Returns the text of a guide, with the paths of the sources in place of the package's."""
+    """Returns the text of a guide, with the paths of the sources in place of the package's, and the tests' images."""
     text = (REPOSITORY / "docs" / "guides" / f"{page}.md").read_text(encoding="utf-8")
+    text = text.replace("/images/build ", "/images/build --for-tests ")
     return text.replace("/usr/share/cierzo", str(REPOSITORY / "resources")).replace("/var/tmp/images", str(IMAGES))
 
 
