@@ -98,6 +98,17 @@ def test_an_unknown_image_is_reported_and_the_local_vm_runs(cluster, ec2):
     wait_for_nodes(cluster, ec2, 1)
 
 
+def test_the_volume_of_an_instance_has_its_tags_and_ends_with_it(cluster, ec2):
+    declare(cluster)
+    wait_for_nodes(cluster, ec2, 1)
+    [instance] = ec2.instances()
+    volumes = ec2.call(Action="DescribeVolumes", **{"Filter.1.Name": "attachment.instance-id",
+                                                    "Filter.1.Value.1": instance})
+    assert "cierzo:cluster" in volumes
+    launch = [call for _, call in ec2.calls if call["Action"] == "RunInstances"][-1]
+    assert launch["BlockDeviceMapping.1.Ebs.DeleteOnTermination"] == "true"
+
+
 def test_the_next_type_and_subnet_are_tried_at_once(cluster, ec2, measured):
     ec2.full = {"c5.large"}
     first, leader = len(ec2.calls), cluster.leader()

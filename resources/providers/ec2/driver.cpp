@@ -2,6 +2,7 @@
 #include "resources/providers/ec2/driver.hpp"
 
 #include <algorithm>
+#include <expected>
 #include <pugixml.hpp>
 #include <string_view>
 
@@ -26,6 +27,7 @@ constexpr const char* check_credentials =
 constexpr const char* check_policy =
     "Allow it in the IAM policy; see docs/guides/cloud-overflow.md";
 constexpr const char* check_network = "Correct the setting with `agentctl cloud add`";
+constexpr const char* check_image = "Correct overflow.image; each region has its own IDs";
 constexpr const char* check_quota = "Raise the account's quota, or lower overflow.max";
 
 // The first match counts. Any other code is a refusal with status 4xx, and unknown with 5xx.
@@ -55,7 +57,7 @@ constexpr KnownError known_errors[] = {
     {"ExpiredToken", CloudError::refused, check_credentials},
     {"UnauthorizedOperation", CloudError::refused, check_policy},
     {"AccessDenied", CloudError::refused, check_policy},
-    {"InvalidAMIID", CloudError::refused, "Correct overflow.image; each region has its own IDs"},
+    {"InvalidAMIID", CloudError::refused, check_image},
     {"InvalidSubnet", CloudError::refused, check_network},
     {"InvalidGroup", CloudError::refused, check_network},
 };
@@ -166,7 +168,10 @@ void mark_interrupted(const Answer& answer, std::vector<CloudInstance>& instance
   }
 }
 
-Parameters launch_parameters(const LaunchRequest& request) {
+// `volumes` has the device names of the image's EBS volumes. Without a mapping, each would inherit
+// DeleteOnTermination from the image, where it is often false.
+Parameters launch_parameters(const LaunchRequest& request,
+                             const std::vector<std::string>& volumes) {
   Parameters parameters = {{"Action", "RunInstances"},
                            {"ClientToken", request.token},
                            {"ImageId", request.image},
@@ -176,17 +181,50 @@ Parameters launch_parameters(const LaunchRequest& request) {
                            {"SubnetId", request.placement},
                            {"SecurityGroupId.1", cloud_setting(request.settings, security_group)},
                            {"InstanceInitiatedShutdownBehavior", "terminate"},
-                           {"MetadataOptions.HttpTokens", "required"},
-                           {"TagSpecification.1.ResourceType", "instance"}};
-  int number = 0;
-  for (const auto& [key, value] : request.tags) {
-    const std::string tag = "TagSpecification.1.Tag." + std::to_string(++number);
-    parameters.insert(parameters.end(), {{tag + ".Key", key}, {tag + ".Value", value}});
+                           {"MetadataOptions.HttpTokens", "required"}};
+  const auto add_tags = [&](const std::string& specification, const char* type) {
+    parameters.emplace_back(specification + ".ResourceType", type);
+    for (int number = 0; const auto& [key, value] : request.tags) {
+      const std::string tag = specification + ".Tag." + std::to_string(++number);
+      parameters.insert(parameters.end(), {{tag + ".Key", key}, {tag + ".Value", value}});
+    }
+  };
+  add_tags("TagSpecification.1", "instance");
+  if (!volumes.empty()) add_tags("TagSpecification.2", "volume");
+  for (int number = 0; const std::string& device : volumes) {
+    const std::string mapping = "BlockDeviceMapping." + std::to_string(++number);
+    parameters.insert(parameters.end(), {{mapping + ".DeviceName", device},
+                                         {mapping + ".Ebs.DeleteOnTermination", "true"}});
   }
   if (!request.user_data.empty())
     parameters.emplace_back("UserData", encode_base64(request.user_data.reveal()));
   if (request.spot) parameters.emplace_back("InstanceMarketOptions.MarketType", "spot");
   return parameters;
+}
+
+Answer describe_image(const Driver::Send& send, const Cloud& cloud, const std::string& image) {
+  return ask(send, cloud, {{"Action", "DescribeImages"}, {"ImageId.1", image}});
+}
+
+// Returns the device names of the image's EBS volumes. A failure has launched nothing, and proves
+// nothing about an earlier call.
+std::expected<std::vector<std::string>, CloudReply> find_volumes(const Driver::Send& send,
+                                                                 const Cloud& cloud,
+                                                                 const std::string& image) {
+  Answer answer = describe_image(send, cloud, image);
+  if (!answer.reply.ok()) {
+    if (answer.reply.error != CloudError::throttled) answer.reply.error = CloudError::refused;
+    return std::unexpected(answer.reply);
+  }
+  const pugi::xml_node found = answer.document.select_node("/*/imagesSet/item").node();
+  if (!found) {  // EC2 answers so for a recently deregistered image.
+    return std::unexpected(CloudReply{
+        CloudError::refused, "DescribeImages: there is no image " + image + ". " + check_image});
+  }
+  std::vector<std::string> volumes;
+  for (const pugi::xpath_node& item : found.select_nodes("blockDeviceMapping/item[ebs]"))
+    volumes.emplace_back(item.node().child_value("deviceName"));
+  return volumes;
 }
 
 }  // namespace
@@ -208,7 +246,9 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
   // No image is known yet, so every answer but a denial is good.
   LaunchRequest trial{"dry-run",      "ami-00000000", "t3.micro", cloud.placements.front(),
                       cloud.settings, false,          {},         {{owner_tag, owner}}};
-  Parameters dry_run = launch_parameters(trial);
+  if (const Answer image = describe_image(send_, cloud, trial.image); image.is_denied())
+    return image.reply;
+  Parameters dry_run = launch_parameters(trial, {"/dev/xvda"});
   dry_run.emplace_back("DryRun", "true");
   const Answer launched = ask(send_, cloud, dry_run);
   if (launched.is_denied() || (launched.code.empty() && !launched.reply.ok()))
@@ -249,7 +289,9 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
 }
 
 CloudReply Driver::launch(const Cloud& cloud, const LaunchRequest& request) {
-  Answer answer = ask(send_, cloud, launch_parameters(request));
+  const auto volumes = find_volumes(send_, cloud, request.image);
+  if (!volumes) return volumes.error();
+  Answer answer = ask(send_, cloud, launch_parameters(request, *volumes));
   if (!answer.reply.ok()) return answer.reply;
   read_instances(answer.document.document_element(), answer.reply.instances);
   if (!answer.reply.instances.empty()) return answer.reply;

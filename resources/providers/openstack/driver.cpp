@@ -54,7 +54,16 @@ Json find_image(Session& session, const std::string& wanted) {
   } else if (auto image = session.request_if_found(glance, "GET", "/images/" + wanted)) {
     found.push_back(std::move(*image));  // A listing would omit hidden and community images.
   }
-  return choose(session, std::move(found), wanted, "image", "overflow.image");
+  Json image = choose(session, std::move(found), wanted, "image", "overflow.image");
+  // Nova would create the volumes of this mapping without tags, and may leave them behind.
+  const std::string mapping = text_of(image, "block_device_mapping");
+  if (mapping.contains("volume") || mapping.contains("snapshot")) {
+    throw Failure{CloudError::refused,
+                  "the image '" + wanted +
+                      "' creates volumes, which could outlast their server. Give overflow.image "
+                      "an image without volumes; see `openstack image create --volume`"};
+  }
+  return image;
 }
 
 Json find_flavor(Session& session, const std::string& wanted) {

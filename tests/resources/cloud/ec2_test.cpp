@@ -32,6 +32,11 @@ std::string item(const std::string& id, const std::string& state, const std::str
          "</name></instanceState>" + more + "</item>";
 }
 
+Response image(const std::string& mappings) {
+  return {200, "<DescribeImagesResponse><imagesSet><item><blockDeviceMapping>" + mappings +
+                   "</blockDeviceMapping></item></imagesSet></DescribeImagesResponse>"};
+}
+
 class Ec2Driver : public testing::Test {
  protected:
   Ec2Driver() {
@@ -39,7 +44,7 @@ class Ec2Driver : public testing::Test {
   }
 
   CloudReply launch(Response response) {
-    responses = {std::move(response)};
+    responses = {image(""), std::move(response)};
     return driver.launch(cloud, {});
   }
 
@@ -60,6 +65,7 @@ TEST_F(Ec2Driver, TemporaryCredentialsGetAWarning) {
     responses = {page(""),
                  Response{200, "<DescribeSubnetsResponse/>"},
                  Response{200, "<DescribeSecurityGroupsResponse/>"},
+                 error(400, "InvalidAMIID.NotFound"),
                  error(412, "DryRunOperation"),
                  error(412, "DryRunOperation"),
                  Response{200, "<DescribeSpotInstanceRequestsResponse/>"}};
@@ -81,6 +87,42 @@ TEST_F(Ec2Driver, OnlyACertainRefusalSaysThatNothingWasLaunched) {
   EXPECT_EQ(launch({502, "<html>Bad gateway</html>"}).error, CloudError::unknown);
   EXPECT_EQ(launch({200, "<RunInstancesResponse><instancesSet>"}).error, CloudError::unknown);
   EXPECT_EQ(launch({200, "<RunInstancesResponse/>"}).error, CloudError::unknown);
+}
+
+TEST_F(Ec2Driver, EachVolumeOfTheImageIsTaggedAndEndsWithTheInstance) {
+  const std::string kept = "<ebs><deleteOnTermination>false</deleteOnTermination></ebs></item>";
+  responses = {image("<item><deviceName>/dev/sda1</deviceName>" + kept +
+                     "<item><deviceName>/dev/sdb</deviceName><virtualName>ephemeral0</virtualName>"
+                     "</item><item><deviceName>/dev/sdf</deviceName>" +
+                     kept),
+               error(500, "InternalError")};
+  LaunchRequest request;
+  request.tags = {{owner_tag, "us"}};
+  (void)driver.launch(cloud, request);
+  std::string sent;
+  for (const auto& [name, value] : requests.back()) {
+    if (name.starts_with("BlockDevice") || name.starts_with("TagSpecification.2"))
+      sent += name + "=" + value + "\n";
+  }
+  EXPECT_EQ(sent, R"(TagSpecification.2.ResourceType=volume
+TagSpecification.2.Tag.1.Key=cierzo:cluster
+TagSpecification.2.Tag.1.Value=us
+BlockDeviceMapping.1.DeviceName=/dev/sda1
+BlockDeviceMapping.1.Ebs.DeleteOnTermination=true
+BlockDeviceMapping.2.DeviceName=/dev/sdf
+BlockDeviceMapping.2.Ebs.DeleteOnTermination=true
+)");
+}
+
+TEST_F(Ec2Driver, NothingIsLaunchedWhileTheVolumesOfTheImageAreUnknown) {
+  for (const Response& response : {error(403, "UnauthorizedOperation"), error(500, "InternalError"),
+                                   Response{200, "<DescribeImagesResponse/>"}}) {
+    responses = {response};
+    const CloudReply reply = driver.launch(cloud, {});
+    EXPECT_EQ(reply.error, CloudError::refused);
+    EXPECT_TRUE(reply.text.starts_with("DescribeImages: ")) << reply.text;
+  }
+  EXPECT_EQ(requests.size(), 3U);
 }
 
 TEST_F(Ec2Driver, AListingMarksOnlyTheAnnouncedInterruptions) {

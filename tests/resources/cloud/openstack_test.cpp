@@ -127,6 +127,15 @@ TEST_F(OpenStackDriver, ARequestThatMayHaveCreatedAServerIsNotRepeatedAndKeepsIt
   }
 }
 
+TEST_F(OpenStackDriver, AnImageThatCreatesVolumesIsRefusedBeforeAnythingIsCreated) {
+  responses["GET glance/v2/images"] = json(R"({'images':[{'id':'i1','name':'debian',
+    'block_device_mapping':'[{\'snapshot_id\':\'s\',\'delete_on_termination\':false}]'}]})");
+  const CloudReply reply = launch();
+  EXPECT_EQ(reply.error, CloudError::refused);
+  EXPECT_TRUE(reply.text.contains("creates volumes")) << reply.text;
+  EXPECT_EQ(sent[create_server] + sent["POST neutron/v2.0/ports"], 0);
+}
+
 TEST_F(OpenStackDriver, ASlowPreparationNeverMakesTheOutcomeUnknown) {
   latency = 3500ms;  // The login and the lookups take 14 s, which the port need not share.
   EXPECT_TRUE(launch().ok());
