@@ -15,11 +15,26 @@
 namespace cierzo {
 namespace {
 
+// Keeps all users but root from the metadata service, which has the user data. Linux ignores a
+// prohibition for an IPv4 socket that is bound to a device, so its packets go to the guest itself.
+// A firewall's reload leaves routing rules alone, and systemd-networkd those of this protocol. The
+// path avoids BusyBox's built-in ip. The script fails unless the prohibition is in place.
+constexpr const char* close_metadata_script = R"sh(to=169.254.169.254
+deny() { /sbin/ip "$@" uidrange 1-4294967294 protocol kernel; }
+for dev in $(ip -o -4 address | cut -d ' ' -f 2); do
+  /sbin/ip route replace local $to dev "$dev" table 48 protocol kernel
+  deny rule add pref 48 oif "$dev" to $to table 48
+done
+deny rule add pref 49 to $to prohibit
+for to in fd00:ec2::254 fe80::a9fe:a9fe; do deny -6 rule add pref 49 to $to prohibit; done
+/sbin/ip rule | grep -q '^49:.*uidrange'
+)sh";
+
 // Runs for as long as the guest does. The timer does not depend on the tunnel's setup, so that an
 // instance which can never connect is terminated too. The gateway sends a keepalive every few
 // seconds. The routing rules send replies through the tunnel, whichever network the client is in,
 // but not the tunnel's own packets, since the gateway's host may be in a guest network.
-// systemd-networkd deletes them when it restarts.
+// systemd-networkd deletes them when it restarts. No job arrives while the metadata is readable.
 constexpr const char* tunnel_script = R"sh(
 has() { command -v "$1" >/dev/null 2>&1; }
 install_tools() {
@@ -43,16 +58,18 @@ add_routes() {
     ip rule add pref 51 to "$network" table 51 || return
   done
 }
+close_metadata() { sh /etc/cierzo/close-metadata 2>/dev/null; }
 has_routes() { ip rule | grep -q ^51: && ip route show table 51 | grep -q cierzo0; }
 set_up() {
   has wg || install_tools
+  close_metadata || { echo "cierzo: this image needs iproute2" >/dev/console; return 1; }
   ip link show cierzo0 >/dev/null 2>&1 || ip link add cierzo0 type wireguard ||
     wireguard-go cierzo0 || return
   add_routes && wg setconf cierzo0 /etc/cierzo/tunnel.conf
 }
 {
   until set_up; do sleep 5; done
-  while sleep 5; do has_routes || add_routes; done
+  while sleep 5; do has_routes || add_routes; close_metadata; done
 } &
 last=none
 while :; do
@@ -88,7 +105,10 @@ fi
 std::string boot_hook(const GuestSettings& guest) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(guest.timeout).count();
   std::string text = "#!/bin/sh\n# Cierzo connects this instance to its cluster.\n";
-  text += "mkdir -p /etc/cierzo\n";
+  text += fmt::format(
+      "mkdir -p /etc/cierzo\ncat >/etc/cierzo/close-metadata <<'END'\n{}END\n"
+      "sh /etc/cierzo/close-metadata\n",
+      close_metadata_script);
   text += fmt::format("echo {} >{}\n", shell_quote(guest.launch_id), launch_id_file);
   text += fmt::format("echo {} >/proc/sys/kernel/hostname\n", shell_quote(guest.name.value));
   text += fmt::format(

@@ -19,8 +19,8 @@ inline constexpr std::size_t own_user_data_max = 11 * 1024;
 // The file in the guest that has GuestSettings::launch_id.
 inline constexpr const char* launch_id_file = "/etc/cierzo/launch-id";
 
-// Any user of the guest may be able to read its user data. `tunnel_key` is the only secret of the
-// cluster in it, and is worthless once the gateway has dropped this launch.
+// The guest's root and the cloud's account can read the user data. `tunnel_key` is the only secret
+// of the cluster in it, and is worthless once the gateway has dropped this launch.
 struct GuestSettings {
   InstanceName name;
   std::string launch_id, address;

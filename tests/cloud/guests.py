@@ -22,7 +22,7 @@ from harness.network import run
 
 IMAGES = {"ami-debian": "cloud", "ami-mini": "mini", "ami-web": "web", "ami-sge": "sge", "ami-slurm": "slurm"}
 MODULES = BUILD / "cloud" / "modules"
-PROGRAMS = ("/usr/sbin/dropbear", "/usr/bin/wg")
+PROGRAMS = ("/usr/sbin/dropbear", "/usr/bin/wg", "/usr/sbin/ip")
 FAKE_CLOUD_INIT = """\
 #!/bin/sh
 until [ -e /sys/class/net/eth0 ]; do sleep 0.05; done
@@ -52,6 +52,7 @@ def additions(directory, user_data, server):
     root = directory / "root"
     cloud_init = FAKE_CLOUD_INIT + (REPORT_HANDSHAKE if server else "")
     files = {path: source.read_bytes() for path, source in with_libraries(*PROGRAMS).items()}
+    files |= {"/sbin/ip": pathlib.Path("/sbin/ip").read_bytes()}  # BusyBox's has no uidrange.
     files |= {f"/lib/modules/{module.name}": module.read_bytes() for module in MODULES.glob("*.ko")}
     files |= {"/boothook": hook.encode(), "/etc/boot.d/zz-cloud-init": cloud_init.encode(),
               "/usr/bin/cloud-init": b"#!/bin/sh\n",

@@ -251,6 +251,17 @@ def test_the_real_cloud_init_installs_wireguard_and_runs_the_own_user_data(clust
     samples.apply(cluster, cluster.leader(), ONE.format(image="ami-debian", more=more),
                   "--timeout", "600", seconds=620)
     assert shell(cluster, "one-node-1", "cat /srv/own /run/started").split() == ["señor", "one-node-1"]
+
+    def may_read_metadata(uid):
+        """Asks only the routing rules, and sends nothing."""
+        return "via" in shell(cluster, "one-node-1", f"ip route get 169.254.169.254 uid {uid} || :")
+
+    boot = shell(cluster, "one-node-1", "cat /proc/sys/kernel/random/boot_id")
+    assert may_read_metadata(0) and not may_read_metadata(1000)
+    shell(cluster, "one-node-1", "systemd-run --on-active=1 reboot")
+    cluster.wait_until(lambda: shell(cluster, "one-node-1", "cat /proc/sys/kernel/random/boot_id") != boot,
+                       600, "the instance has rebooted", poll=3)
+    assert may_read_metadata(0) and not may_read_metadata(1000)
     cluster.agentctl(cluster.leader(), "delete", "one", "--yes", seconds=120)
 
 
