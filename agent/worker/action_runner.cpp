@@ -81,7 +81,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void finish(Outcome outcome) {
     is_finished_ = true;
     const bool forced_off = forced_off_ && outcome.ok();
-    done_({.outcome = std::move(outcome), .forced_off = forced_off});
+    done_({.outcome = std::move(outcome), .forced_off = forced_off, .event = event_});
   }
 
   // Returns a callback that ends the action with the outcome of its last step.
@@ -234,6 +234,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   ActionContext context_;
   Done done_;
   bool forced_off_ = false;  // The guest was asked to shut down, and has not done so.
+  std::string event_;        // See ActionResult.
   bool is_finished_ = false;
 };
 
@@ -622,6 +623,7 @@ void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progr
   }
   if (const auto monitor = context_.guest_monitor())
     record_script_result(*monitor, run, outcome.ok());
+  event_ = read_event(progress.last_lines);
   finish(std::move(outcome));
 }
 

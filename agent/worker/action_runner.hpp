@@ -28,6 +28,7 @@ struct ActionResult {
   bool refused = false;
   Outcome outcome;
   bool forced_off = false;  // A guest did not shut down, so its VM was destroyed.
+  std::string event{};      // The text that a role's script has printed for the event log.
 };
 
 // A handle to a queued or running driver call. The flag is true once the call has begun. The handle

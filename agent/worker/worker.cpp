@@ -377,6 +377,8 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   }
   if (result.forced_off)
     deps_.events.add("instance", name.value, name.value + ": " + forced_off_text);
+  if (!result.event.empty())
+    deps_.events.add("instance", name.value, name.value + ": " + result.event);
   CommandResult answer;
   answer.id = command.id;
   answer.refused = result.refused;

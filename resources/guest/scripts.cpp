@@ -651,6 +651,16 @@ std::optional<int> read_load(std::string_view printed) {
   return load;
 }
 
+std::string read_event(std::string_view printed) {
+  constexpr std::string_view key = "cierzo-event: ";
+  std::string event;
+  std::istringstream lines{std::string(printed)};
+  for (std::string line; std::getline(lines, line);) {
+    if (line.starts_with(key)) event = line.substr(key.size());
+  }
+  return event;
+}
+
 ProbeResult read_probe(std::string_view printed) {
   ProbeResult result;
   std::istringstream lines{std::string(printed)};

@@ -52,6 +52,9 @@ namespace cierzo {
 // rebooted since it was configured.
 [[nodiscard]] std::string role_script(const RunScript& run, const Volumes& volumes = {});
 
+// Returns TEXT from the last line "cierzo-event: TEXT" in the output of a role's script, or "".
+[[nodiscard]] std::string read_event(std::string_view printed);
+
 // Returns the command that runs a role's script with its input. The other arguments are members of
 // GuestCommand.
 [[nodiscard]] GuestCommand make_role_command(std::string script, const ScriptInput& input,
