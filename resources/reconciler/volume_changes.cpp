@@ -8,6 +8,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/lookup.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/queue_directory.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/instances/size_changes.hpp"
@@ -122,6 +123,25 @@ void check_volume_change(const Instance& was, const Instance& now, const Cluster
                      ": its data is not on volumes yet. Add the volumes first, and change the "
                      "image once the VM has restarted with them");
   }
+}
+
+// The volume for `home` lets a head change its image, but does not have the queue. A head without
+// any volume is among the instances_losing_disks().
+void check_queue(const Resource& resource, const Instance& was, const Instance& now,
+                 const Places& places, std::vector<std::string>& errors) {
+  const Volumes mounted = mounted_volumes(now.volumes);
+  const std::string directory = queue_directory(resource, now);
+  const auto has_queue = [&](const auto& volume) {
+    return (directory + "/").starts_with(volume.second.mount + "/");
+  };
+  if (was.image == now.image || !now.stateful || directory.empty() || mounted.empty() ||
+      std::ranges::any_of(mounted, has_queue))
+    return;
+  errors.push_back(fmt::format(
+      "{}{}: the new image would empty the batch queue, and job numbers would start at 1 again. To "
+      "keep both, first give the head `volumes: {{queue: {{size: 1G, mount: {}}}}}` in a change of "
+      "its own. To lose them, add --new-disks",
+      place_of_setting(places, now, "image"), now.name.value, directory));
 }
 
 // Returns the key of Places::settings for a disk that is to be larger than it was.
@@ -239,6 +259,7 @@ std::vector<std::string> find_unsafe_volume_changes(const DesiredResource& befor
     const Instance* now = find_declared(after, was.name);
     if (!now || now->spec == was.spec || !may_have_disk(was.name, cluster)) return;
     check_volume_change(was, *now, cluster, new_disks, places, errors);
+    if (!new_disks) check_queue(*after.resource, was, *now, places, errors);
   };
   for (const Instance& instance : before.instances) check(instance);
   for (const auto& [name, instance] : before.surplus) check(instance);

@@ -194,6 +194,32 @@ TEST(VolumeChanges, AnImageMayChangeOnceTheDataIsOnVolumes) {
       << "an image that does not boot can be rolled back";
 }
 
+TEST(VolumeChanges, ANewImageOfABatchHeadNeedsConsentUnlessTheQueueIsOnAVolume) {
+  for (const auto& [type, directory] :
+       std::map<std::string, std::string>{{"slurm", "/var/lib/slurm"},
+                                          {"sge", "/var/spool/gridengine"},
+                                          {"torque", "/var/spool/torque"}}) {
+    const auto change = [&](const std::string& mount, bool new_disks = false) {
+      const auto with_image = [&](const std::string& image) {
+        const Read read = read_manifest(
+            type + ": {hpc: {ensure: running, home: 1G, head: {ip: 10.0.0.1, image: " + image +
+                ", " + (mount.empty() ? "" : volume_field("1G", "more", mount)) +
+                "}, compute: {ips: 10.0.0.2, image: " + image + "}}}",
+            "hpc.yaml");
+        return make_desired(std::make_shared<Resource>(read.resource.value()),
+                            std::make_shared<Type>(built_in(type)));
+      };
+      const DesiredResource before = with_image("a");
+      return unsafe_change(before, with_image("b"), new_disks);
+    };
+    EXPECT_TRUE(mentions(change(""), "mount: " + directory + "}}")) << type;
+    EXPECT_TRUE(mentions(change("/var/s"), "would empty the batch queue")) << type;
+    EXPECT_EQ(change("", true), "") << type;
+    EXPECT_EQ(change(directory), "") << type;
+    EXPECT_EQ(change("/var/spool").empty(), type != "slurm") << type;
+  }
+}
+
 TEST(VolumeChanges, TheFirstVolumeMustPrecedeAnotherImage) {
   const DesiredResource bare = one_vm("stateful: true"), with = one_vm(volume_field("1G"));
   const DesiredResource upgraded = one_vm(volume_field("1G"), "b");
