@@ -242,3 +242,17 @@ def test_join_fails_for_a_node_that_the_head_does_not_know(slurm):
     assert slurm.run("compute-join", "head", CIERZO_MEMBER_NAME="q-compute-2")[0] == 1
     slurm.node("q-compute-2")
     assert slurm.run("compute-join", "head", CIERZO_MEMBER_NAME="q-compute-2") == (0, "", [])
+
+
+def test_an_unreadable_queue_gets_advice_and_keeps_its_job_counter(slurm):
+    state, log = pathlib.Path("/var/lib/slurm/slurmctld"), slurm.directory / "log"
+    state.mkdir()
+    (state / "job_state").write_bytes(bytes(31) + (70000).to_bytes(4, "big"))
+    log.write_text("fatal: Can not recover job state, incompatible version, start with '-i' to ignore this.\n")
+    (slurm.directory / "tail").write_text(f"#!/bin/sh\ncat {log}\n")
+    (slurm.directory / "tail").chmod(0o755)
+    status, output, _ = slurm.run("start", "head", fail="ping")
+    assert status == 1 and "agentctl rollback q" in output
+    subprocess.run(output.partition("agentctl exec q-head-1 -- ")[2], shell=True, check=True)
+    assert slurm.run("start", "head") == (0, "", ["slurmctld"])
+    assert "FirstJobId=70000\n" in CONF.read_text(encoding="utf-8")
