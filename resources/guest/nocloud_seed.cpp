@@ -8,6 +8,7 @@
 #include "resources/common/json.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/guest/cloud_init_result.hpp"
+#include "resources/guest/machine_id.hpp"
 
 namespace cierzo {
 namespace {
@@ -94,11 +95,11 @@ fi
 )sh";
 
 // cloud-init runs a boothook early in every boot, before the guest agent and sshd start.
-std::string vendor_data(const Instance& instance, const std::string& network_digest,
-                        const std::string& ssh_key) {
-  std::string hook = "#cloud-boothook\n#!/bin/sh\n# Cierzo manages this VM.\n" +
-                     mark_first_boot_snippet() + "network=" + network_digest + "\n" +
-                     network_script;
+std::string vendor_data(const Instance& instance, const std::vector<GuestInterface>& interfaces,
+                        const std::string& network_digest, const std::string& ssh_key) {
+  std::string hook = "#cloud-boothook\n#!/bin/sh\n# Cierzo manages this VM.\n";
+  hook += renew_machine_id_at_boot_snippet(instance.name.value, interfaces) +
+          mark_first_boot_snippet() + "network=" + network_digest + "\n" + network_script;
   if (instance.access == GuestAccess::none) return hook;
   if (instance.access == GuestAccess::ssh)
     return hook + authorize_key_script(instance.ssh.user, ssh_key);
@@ -178,7 +179,7 @@ std::map<std::string, std::string> seed_files(const Instance& instance,
   return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
           {"network-config", network_config(interfaces)},
           {"user-data", user_data.empty() ? no_user_data : user_data},
-          {"vendor-data", vendor_data(instance, digest_network(interfaces), ssh_key)}};
+          {"vendor-data", vendor_data(instance, interfaces, digest_network(interfaces), ssh_key)}};
 }
 
 }  // namespace cierzo

@@ -12,6 +12,7 @@
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/guest/held_services.hpp"
+#include "resources/guest/machine_id.hpp"
 #include "resources/guest/network_script.hpp"
 
 namespace cierzo {
@@ -417,12 +418,14 @@ std::string configure_script(const Configure& configure,
   text += "digest=" + shell_quote(configure.digest) + "\n";
   if (configure.network == NetworkBy::cloud_init)
     text += await_cloud_init_snippet() + check_addresses_snippet(interfaces);
+  if (configure.network == NetworkBy::agent)
+    text += renew_machine_id_and_reboot_snippet(configure.hostname, interfaces);
   if (!disks.volumes.empty()) {
     // The script of an earlier agent may still be copying files to a volume.
     text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
   }
   text += hotplug_snippet(disks.hotplug);
-  text += mount_volumes_snippet(disks);
+  text.append(mount_volumes_snippet(disks));
   text += wake_dhcp_snippet(interfaces, configure.network);
   switch (configure.network) {
     case NetworkBy::agent:

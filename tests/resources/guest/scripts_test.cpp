@@ -10,6 +10,7 @@
 #include <fstream>
 #include <thread>
 
+#include "resources/guest/machine_id.hpp"
 #include "resources/guest/nocloud_seed.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/os/subprocess.hpp"
@@ -562,6 +563,27 @@ TEST_P(Sandbox, only_a_takeover_restarts_the_dhcp_client_of_the_guest) {
     run(script);
     EXPECT_EQ(printed_, expected);
   }
+}
+
+// The disks of release 0.1.0 have no record of the ID's owner.
+TEST_P(Sandbox, a_disk_without_a_record_gets_a_new_machine_id_only_as_a_copy) {
+  const std::string id = std::string(32, 'a') + "\n";
+  const std::string localhost = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n";
+  const auto keeps_id = [&](const std::string& hosts, std::vector<GuestAddress> addresses) {
+    fs::remove(directory_ / "lib/cierzo/machine-id");
+    write("etc/machine-id", id);
+    write("etc/hosts", hosts);
+    const GuestInterface interface { {}, Addressing::fixed, std::move(addresses) };
+    EXPECT_EQ(run(renew_machine_id_at_boot_snippet("wiki", {interface})), 0) << printed_;
+    EXPECT_EQ(read("lib/cierzo/machine-id"), "wiki " + read("etc/machine-id"));
+    return read("etc/machine-id") == id;
+  };
+  const std::vector<GuestAddress> fixed{{"10.0.0.2", 16}};
+  EXPECT_FALSE(keeps_id(localhost + "10.0.0.1 wiki-old\n", fixed));
+  EXPECT_TRUE(keeps_id(localhost + "10.0.0.1 db\n10.0.0.9 wiki\n", fixed));
+  EXPECT_TRUE(keeps_id(localhost + "10.0.0.1 db\n", {})) << "a VM with DHCP is not listed";
+  EXPECT_TRUE(keeps_id(localhost, fixed)) << "a built image";
+  EXPECT_TRUE(keeps_id("127.0.0.1 localhost\n127.0.1.1 debian\n::1 localhost\n", fixed));
 }
 
 TEST_P(Sandbox, a_missing_interface_is_reported) {
