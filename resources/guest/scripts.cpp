@@ -11,6 +11,7 @@
 #include "manifests/number.hpp"
 #include "resources/autoscale/metric_values.hpp"
 #include "resources/common/shell.hpp"
+#include "resources/guest/closed_ports.hpp"
 #include "resources/guest/held_services.hpp"
 #include "resources/guest/machine_id.hpp"
 #include "resources/guest/network_script.hpp"
@@ -425,7 +426,7 @@ std::string configure_script(const Configure& configure,
     text.append("lock=/run/cierzo/volumes.setup fact=\n").append(lock_part);
   }
   text += hotplug_snippet(disks.hotplug);
-  text.append(mount_volumes_snippet(disks));
+  text.append(mount_volumes_snippet(disks)).append(open_ports_snippet);
   text += wake_dhcp_snippet(interfaces, configure.network);
   switch (configure.network) {
     case NetworkBy::agent:
@@ -446,7 +447,7 @@ std::string standby_script(const GuestDisks& disks) {
   text.append(prelude).append("lock=/run/cierzo/standby.setup fact=\n").append(lock_part);
   text.append(takeover_part).append(standby_boot_part);
   text += prepare_mount_points_snippet(disks);
-  return text.append(hold_services_snippet()).append(standby_done_part);
+  return text.append(hold_services_snippet()).append(open_ports_snippet).append(standby_done_part);
 }
 
 std::string standby_role_script(const StandbyScript& script, const std::string& digest) {
