@@ -168,10 +168,15 @@ void mark_interrupted(const Answer& answer, std::vector<CloudInstance>& instance
   }
 }
 
-// `volumes` has the device names of the image's EBS volumes. Without a mapping, each would inherit
-// DeleteOnTermination from the image, where it is often false.
+// An EBS volume of an image.
+struct ImageVolume {
+  std::string device, gibibytes;
+};
+
+// Without a mapping, each volume would inherit DeleteOnTermination from the image, where it is
+// often false. EC2 does not need the size, but some of its imitations do.
 Parameters launch_parameters(const LaunchRequest& request,
-                             const std::vector<std::string>& volumes) {
+                             const std::vector<ImageVolume>& volumes) {
   Parameters parameters = {{"Action", "RunInstances"},
                            {"ClientToken", request.token},
                            {"ImageId", request.image},
@@ -191,10 +196,12 @@ Parameters launch_parameters(const LaunchRequest& request,
   };
   add_tags("TagSpecification.1", "instance");
   if (!volumes.empty()) add_tags("TagSpecification.2", "volume");
-  for (int number = 0; const std::string& device : volumes) {
+  for (int number = 0; const ImageVolume& volume : volumes) {
     const std::string mapping = "BlockDeviceMapping." + std::to_string(++number);
-    parameters.insert(parameters.end(), {{mapping + ".DeviceName", device},
+    parameters.insert(parameters.end(), {{mapping + ".DeviceName", volume.device},
                                          {mapping + ".Ebs.DeleteOnTermination", "true"}});
+    if (!volume.gibibytes.empty())
+      parameters.emplace_back(mapping + ".Ebs.VolumeSize", volume.gibibytes);
   }
   if (!request.user_data.empty())
     parameters.emplace_back("UserData", encode_base64(request.user_data.reveal()));
@@ -206,9 +213,9 @@ Answer describe_image(const Driver::Send& send, const Cloud& cloud, const std::s
   return ask(send, cloud, {{"Action", "DescribeImages"}, {"ImageId.1", image}});
 }
 
-// Returns the device names of the image's EBS volumes. A failure has launched nothing, and proves
-// nothing about an earlier call.
-std::expected<std::vector<std::string>, CloudReply> find_volumes(const Driver::Send& send,
+// Returns the image's EBS volumes. A failure has launched nothing, and proves nothing about an
+// earlier call.
+std::expected<std::vector<ImageVolume>, CloudReply> find_volumes(const Driver::Send& send,
                                                                  const Cloud& cloud,
                                                                  const std::string& image) {
   Answer answer = describe_image(send, cloud, image);
@@ -221,9 +228,11 @@ std::expected<std::vector<std::string>, CloudReply> find_volumes(const Driver::S
     return std::unexpected(CloudReply{
         CloudError::refused, "DescribeImages: there is no image " + image + ". " + check_image});
   }
-  std::vector<std::string> volumes;
-  for (const pugi::xpath_node& item : found.select_nodes("blockDeviceMapping/item[ebs]"))
-    volumes.emplace_back(item.node().child_value("deviceName"));
+  std::vector<ImageVolume> volumes;
+  for (const pugi::xpath_node& item : found.select_nodes("blockDeviceMapping/item[ebs]")) {
+    volumes.push_back({item.node().child_value("deviceName"),
+                       item.node().child("ebs").child_value("volumeSize")});
+  }
   return volumes;
 }
 
@@ -248,7 +257,7 @@ CloudReply Driver::verify(const Cloud& cloud, const std::string& owner) {
                       cloud.settings, false,          {},         {{owner_tag, owner}}};
   if (const Answer image = describe_image(send_, cloud, trial.image); image.is_denied())
     return image.reply;
-  Parameters dry_run = launch_parameters(trial, {"/dev/xvda"});
+  Parameters dry_run = launch_parameters(trial, {{"/dev/xvda", "8"}});
   dry_run.emplace_back("DryRun", "true");
   const Answer launched = ask(send_, cloud, dry_run);
   if (launched.is_denied() || (launched.code.empty() && !launched.reply.ok()))
