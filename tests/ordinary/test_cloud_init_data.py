@@ -77,7 +77,8 @@ def shell(cluster, name, command):
 
 def test_a_clone_has_its_own_machine_id(cluster):
     original = shell(cluster, "notes", "cat /etc/machine-id")
-    agentctl(cluster, "clone", "notes", "copy")
+    agentctl(cluster, "clone", "notes", "copy", "--first-address",
+             "10.77.1.11")
     own = shell(cluster, "copy", "cat /etc/machine-id")
     assert len(own) == len(original) and own != original
     assert own.strip() in shell(

@@ -57,7 +57,8 @@ def seen_by_service(cluster, name):
 
 def test_copies_start_their_services_with_new_ids(cluster):
     [original] = seen_by_service(cluster, "wiki")
-    agentctl(cluster, "clone", "wiki", "cloned")
+    agentctl(cluster, "clone", "wiki", "cloned", "--first-address",
+             "10.77.8.20")
     backups.backup(cluster, "create", "wiki")
     backups.backup(cluster, "restore", "wiki", "--as", "restored",
                    "--first-address", "10.77.8.30", "--yes")
