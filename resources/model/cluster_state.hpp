@@ -262,9 +262,8 @@ struct ClusterState {
   std::int64_t room_for_large_outputs = INT64_MAX, room_for_small_outputs = INT64_MAX;
   // The hosts that Ceph does not answer while it answers another one, and since when.
   std::map<HostId, Time> cut_from_ceph;
-  bool records_late_writes = true;  // The format level allows DiskRecord::late_writes.
-  std::optional<Move> move;         // Rebalancing moves one VM at a time.
-  bool maintenance = false;         // The whole cluster is in maintenance.
+  std::optional<Move> move;  // Rebalancing moves one VM at a time.
+  bool maintenance = false;  // The whole cluster is in maintenance.
   // Outages are planned, and are no fault of a host. (rule 34: long leases)
   bool network_maintenance = false;
   bool shutting_down = false;  // `agentctl cluster shutdown` has stopped the resources.

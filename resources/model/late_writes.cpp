@@ -44,7 +44,8 @@ std::string find_late_write_source(const ClusterState& cluster, const Instance& 
 }
 
 void record_late_writes(const ClusterState& cluster, const Instance& instance, DiskRecord& record) {
-  if (!cluster.records_late_writes) return;
+  constexpr std::uint32_t late_writes_level = 2;
+  if (cluster.format_level < late_writes_level) return;
   if (std::string source = find_reported_source(cluster, instance); !source.empty()) {
     record.late_writes = std::move(source);
     return;

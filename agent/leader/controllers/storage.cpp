@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "election/catalog/format_level.hpp"
 #include "resources/reconciler/steps/storage/ceph_faults.hpp"
 #include "resources/storage/driver.hpp"
 
@@ -19,7 +18,6 @@ constexpr Duration probe_lifetime = 1min;   // Long enough for `plan` and then `
 // Ceph's tools can take seconds, and a host gives them 5 s. After a shorter wait, the first host to
 // report would get all VMs.
 constexpr Duration pool_report_timeout = 6s;
-constexpr std::uint32_t late_writes_level = 2;
 
 Duration timeout_of(const std::string& source) {
   return source == pool_source ? pool_report_timeout : report_timeout;
@@ -54,8 +52,7 @@ void update_questions(std::set<Question> wanted, std::map<Question, Time>& probe
 
 }  // namespace
 
-void StorageController::catalog_changed(const election::Catalog& catalog) {
-  records_late_writes_ = election::format_level(catalog) >= late_writes_level;
+void StorageController::catalog_changed(const election::Catalog& /*catalog*/) {
   std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) resources.push_back(&resource);
   for (const auto& [name, quarantined] : desired_.quarantined()) {
@@ -93,7 +90,6 @@ void StorageController::before_plan() {
 void StorageController::fill_cluster_state(ClusterState& cluster) const {
   cluster.awaited = {images_, sources_, requirements_, oversized_resources_};
   cluster.cut_from_ceph = cut_from_ceph_;
-  cluster.records_late_writes = records_late_writes_;
 }
 
 void StorageController::after_plan(const ClusterState& cluster, const Plan& /*plan*/) {

@@ -53,7 +53,6 @@ class StorageController final : public Controller {
   std::map<Requirement, Time> requirements_;
   // The hosts that cannot reach Ceph while another host can, and since when.
   std::map<HostId, Time> cut_from_ceph_;
-  bool records_late_writes_ = false;
 };
 
 }  // namespace cierzo
