@@ -47,10 +47,12 @@ bool must_give_up(const Context& ctx, const Subject& s, const Observed& disk) {
   const bool is_dead_and_replaceable = has_dead_disk(host, disk) &&
                                        !has_volumes_or_snapshots(host, s.instance) &&
                                        !ctx.cluster.releases.contains(s.name);
-  const bool is_unavailable = !own_class_problem(ctx, disk).empty() || is_dead_and_replaceable;
-  const bool cannot_start = is_unusable(ctx, s, disk) ||
-                            !requirement_problem(host, s.instance).empty() ||
-                            (s.instance.volumes.empty() && is_unavailable);
+  const bool lacks_filter = !host.filter.error.empty();
+  const bool is_unavailable =
+      !own_class_problem(ctx, disk).empty() || is_dead_and_replaceable || lacks_filter;
+  const bool cannot_start =
+      is_unusable(ctx, s, disk) || !requirement_problem(host, s.instance).empty() ||
+      (lacks_filter && disk.disk_unused) || (s.instance.volumes.empty() && is_unavailable);
   return cannot_start && (disk.disk_unused || may_restart_on_empty_disk(s.instance));
 }
 
@@ -312,6 +314,8 @@ std::string replacement_reason(const Context& ctx, const Subject& s, const Obser
     }
     if (const Reason lack = own_class_problem(ctx, *old_disk); !lack.empty())
       return "replaced because " + home.name + " " + lack.text;
+    if (!home.filter.error.empty())
+      return "replaced because " + home.name + " cannot load its packet filter";
     if (has_dead_disk(home, *old_disk)) return describe_dead_disk(home);
     return is_restart_policy_exhausted(*old_disk)
                ? "replaced because restarts and a reset did not make it healthy"
