@@ -347,6 +347,15 @@ Assignment assign_job(const ClusterState& cluster, const jobs::Job& job, Duratio
   return assign_pruning(cluster, index, desired, job);
 }
 
+bool outlives_host_loss(const ClusterState& cluster, const jobs::Job& job) {
+  const auto is_elsewhere = [&](const backup::Part& part) {
+    return part.host() != job.parts(0).host();
+  };
+  return job.kind() == jobs::BACKUP && job.backup().repeats() < backup_repeats_max &&
+         cluster.format_level >= incomplete_backups_level &&
+         std::ranges::any_of(job.parts(), is_elsewhere);
+}
+
 std::vector<std::string> find_missing(const DesiredResource& desired, const jobs::Job& job) {
   const BackupPolicy policy = desired.resource->backup.value_or(BackupPolicy{});
   std::set<std::string> saved, disks, images = base_images(desired);

@@ -59,4 +59,11 @@ inline constexpr Duration job_begin_limit = std::chrono::minutes(10);
 // failover.
 [[nodiscard]] bool empties_backed_up_disk(const ClusterState& cluster, const Action& action);
 
+// The loss of a replica, the begin of the next sync and its end can each cancel one backup.
+inline constexpr std::uint32_t backup_repeats_max = 6;
+
+// True if the job is a backup that begins again when one of its hosts is lost, so that the VMs of
+// its other hosts are still backed up.
+[[nodiscard]] bool outlives_host_loss(const ClusterState& cluster, const jobs::Job& job);
+
 }  // namespace cierzo

@@ -26,8 +26,6 @@ namespace {
 
 // No schedule tries a user's backup again, so its repetition outwaits a long sync or migration.
 constexpr Duration repeat_begin_limit = std::chrono::hours(24);
-// The loss of a replica, the begin of the next sync and its end can each cancel one backup.
-constexpr std::uint32_t backup_repeats_max = 6;
 constexpr Duration switchover_begin_limit = std::chrono::minutes(1);
 // Seconds. A verification is expensive, and usually fails again.
 constexpr std::int64_t backup_first_retry = 30, verify_first_retry = 900;
@@ -519,6 +517,13 @@ void BackupCoordinator::poll_tasks(JobRound& round, jobs::Job job) {
   const auto free_memory_kib = [&](HostId host) {
     return job.kind() == jobs::VERIFY ? spare_memory_kib(round.cluster(), host) : 0;
   };
+  for (int part = 0; part < job.parts_size(); ++part) {
+    const HostView* host =
+        find_by(round.cluster().hosts, &HostView::id, HostId{job.parts(part).host()});
+    if (host && host->state == HostState::lost && outlives_host_loss(round.cluster(), job) &&
+        !has_ended(jobs_.start_or_poll_task(task_id(job, part), host->id, nullptr).state()))
+      return repeat_backup(round, std::move(job), "the backup has lost " + host->name);
+  }
   PolledParts polled = round.poll_parts(
       job,
       {[&](int part) { return make_task_for_part(round, job, part); }, may_start, free_memory_kib});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "agent/leader/backup/assignment.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/leader/jobs/claims.hpp"
 #include "agent/leader/jobs/conflicts.hpp"
@@ -150,7 +151,8 @@ void JobCoordinator::after_plan(const ClusterState& cluster, const Plan& plan) {
       const HostView* host = find_by(cluster.hosts, &HostView::id, HostId{job.parts(i).host()});
       const auto task = tasks_.find(task_id(job, i));
       const bool is_done = task != tasks_.end() && has_ended(task->second.status.state());
-      if (!is_done && host && host->state == HostState::lost) cancel(job, host->name + " was lost");
+      if (!is_done && host && host->state == HostState::lost && !outlives_host_loss(cluster, job))
+        cancel(job, host->name + " was lost");
     }
     // The planner switches the disks, so only it knows what that waits for.
     if (job.state() != jobs::SWITCHING) continue;
