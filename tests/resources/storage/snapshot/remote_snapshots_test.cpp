@@ -106,7 +106,7 @@ TEST_F(RemoteSnapshotsTest, OnlyTheWantedSnapshotsAreCopied) {
 
 // A rollback makes a later snapshot lack blocks of an earlier one, which then read as the image.
 TEST_F(RemoteSnapshotsTest, AnyHistoryOfWritesTrimsRollbacksAndGrowthIsCopied) {
-  std::mt19937 random(7);  // NOLINT(cert-msc32-c,cert-msc51-cpp)
+  std::mt19937 random(7);  // NOLINT(bugprone-random-generator-seed)
   const std::string first = take_snapshot();
   std::uint64_t bytes = 4 * mib;
   for (int round = 1; round <= 6; ++round) {
