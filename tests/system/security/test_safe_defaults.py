@@ -56,10 +56,12 @@ def home(cluster):
 
 
 def gets_replies_as(cluster, address):
-    return "yes" in in_guest(cluster, OLD, f"""
-        ip address add {address}/32 dev eth0
-        ping -q -c 2 -W 2 -I {address} {cluster.network.control} && echo yes
-        ip address del {address}/32 dev eth0""")
+    command = (f"ping -q -c 2 -W 2 -I {address} {cluster.network.control}"
+               " && echo yes; true")
+    if address != OWN:  # BusyBox would delete the guest's own address.
+        command = (f"ip address add {address}/32 dev eth0; {command}; "
+                   f"ip address del {address}/32 dev eth0")
+    return "yes" in in_guest(cluster, OLD, command)
 
 
 def test_a_guest_cannot_use_the_addresses_of_another_instance(cluster):
