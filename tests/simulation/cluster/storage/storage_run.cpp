@@ -235,6 +235,7 @@ class StorageWorld {
   void scale(int count) {
     api::ScaleRequest request;
     (*request.mutable_roles())["node"] = wanted_.count = count;
+    request.set_confirm(true);
     ask("POST", "/v1/resources/db/scale", api::to_json(request));
   }
   // An undeleted resource must have its data, and a new one of the same name must start empty.
