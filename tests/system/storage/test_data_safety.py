@@ -343,12 +343,6 @@ class TestHostFailure:
         assert read_note(cluster, self.STATELESS) == ""
         write_note(cluster, self.STATELESS, "after")
 
-    def test_a_vm_does_not_fail_over_to_the_volume_of_another_host(self, cluster, pinned):
-        cluster.wait_until(lambda: host_of(cluster, pinned)
-                           or names_other_storage(status_row(cluster, pinned)["reason"], pinned),
-                           30, f"status explains why {pinned} does not fail over")
-        assert host_of(cluster, pinned) is None
-
     def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, cluster):
         samples.wait_until_blocked_on_disk(cluster, self.STATEFUL, cluster.host(SOURCE))
         agentctl(cluster, "host", "confirm-lost", cluster.host(SOURCE).name, "--yes")
@@ -357,6 +351,12 @@ class TestHostFailure:
         agentctl(cluster, "disk", "abandon", self.STATEFUL, "--yes")
         assert read_note(cluster, self.STATEFUL) == ""
         assert host_of(cluster, self.STATEFUL) == TARGET
+
+    def test_a_vm_does_not_fail_over_to_the_volume_of_another_host(self, cluster, pinned):
+        cluster.wait_until(lambda: host_of(cluster, pinned)
+                           or names_other_storage(status_row(cluster, pinned)["reason"], pinned),
+                           30, f"status explains why {pinned} does not fail over")
+        assert host_of(cluster, pinned) is None
 
     def test_the_returning_host_retains_both_superseded_disks(self, cluster):
         cluster.boot(cluster.host(SOURCE))
