@@ -18,8 +18,8 @@
 #include "resources/common/text.hpp"
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/renaming.hpp"
-#include "resources/reconciler/deletion/kept_disks.hpp"
 #include "resources/filter/unpinned_ports.hpp"
+#include "resources/reconciler/deletion/kept_disks.hpp"
 
 namespace cierzo {
 namespace {

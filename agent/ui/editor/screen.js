@@ -136,8 +136,10 @@ function mount_editor(element, name, draft, mount_code) {
     const run = async () => {
       apply.disabled = true;
       const consent = new URLSearchParams({planned: change.before, ...consent_to(view)});
-      const answer =
-        await request("PUT", path`v1/manifests/${change.name}?` + `${consent}&${query}`, body);
+      const answer = await request("PUT",
+                                   path`v1/manifests/${change.name}?` +
+                                     `${consent}&${query}`,
+                                   body);
       if (mine !== round) return answer;  // The user has typed on.
       drafts.delete(name);
       expect_resource(change.name);
