@@ -172,12 +172,11 @@ void StorageMonitor::confirm_period(std::vector<std::string> expendable) {
   if (!awaits_period_) return;  // The leader lists the disks only when it is asked.
   expendable_ = std::move(expendable);
   // The command that ends the need for a disk does not name it, so it gets a whole period then.
-  const std::set<std::string> withheld_before = std::exchange(withheld_, {});
   for (const RetainedDisk& disk : retained_) {
-    if (!std::ranges::binary_search(expendable_, disk.id)) {
-      if (expired_.contains(disk.id)) withheld_.insert(disk.id);
-    } else if (withheld_before.contains(disk.id)) {
-      timers_.restart(disk);
+    if (std::ranges::binary_search(expendable_, disk.id)) {
+      timers_.release(disk);
+    } else if (expired_.contains(disk.id)) {
+      timers_.withhold(disk);
     }
   }
   period_trusted_until_ = executor_.now() + period_trusted_for;
@@ -228,7 +227,7 @@ void StorageMonitor::evict(const DiskInventory& disks, const std::string& storag
                 [&](const RetainedDisk& disk) { return disk.storage_class != storage_class; });
   const bool has_own = std::ranges::count(candidates, false, &RetainedDisk::pooled) > 0;
   std::erase_if(candidates, [&](const RetainedDisk& disk) {
-    return retry_at_.contains(disk.id) || withheld_.contains(disk.id);
+    return retry_at_.contains(disk.id) || timers_.is_withheld(disk);
   });
   for (RetainedDisk& disk : candidates) {
     if (!may_expire || !std::ranges::binary_search(expendable_, disk.id))

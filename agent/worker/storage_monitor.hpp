@@ -93,8 +93,7 @@ class StorageMonitor {
   RetentionTimers timers_{policy_.period};
   std::optional<Time> period_trusted_until_;
   std::vector<std::string> expendable_;
-  // The IDs of the disks that had expired at the last poll, and of those that the leader withholds.
-  std::set<std::string> expired_, withheld_;
+  std::set<std::string> expired_;  // The IDs of the disks that had expired at the last poll.
   bool awaits_period_ = false;
   ReportTrigger& trigger_;
   EventSink& events_;

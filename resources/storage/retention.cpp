@@ -101,7 +101,19 @@ void RetentionTimers::update(std::vector<RetainedDisk>& disks, bool is_complete,
     std::erase_if(timers_, [&](auto& entry) { return !listed.contains(entry.first); });
 }
 
-void RetentionTimers::restart(const RetainedDisk& disk) { timers_.erase(timer_key(disk)); }
+void RetentionTimers::withhold(const RetainedDisk& disk) {
+  if (const auto timer = timers_.find(timer_key(disk)); timer != timers_.end())
+    timer->second.is_withheld = true;
+}
+
+bool RetentionTimers::is_withheld(const RetainedDisk& disk) const {
+  const auto timer = timers_.find(timer_key(disk));
+  return timer != timers_.end() && timer->second.is_withheld;
+}
+
+void RetentionTimers::release(const RetainedDisk& disk) {
+  if (is_withheld(disk)) timers_.erase(timer_key(disk));
+}
 
 std::optional<RetentionAges> RetentionTimers::take_ages_to_store(Time now) {
   const Duration every = std::min<Duration>(period_ / 20, std::chrono::minutes(10));
@@ -109,7 +121,7 @@ std::optional<RetentionAges> RetentionTimers::take_ages_to_store(Time now) {
   stored_at_ = now;
   RetentionAges ages;
   for (const auto& [key, timer] : timers_)
-    ages[key] = (now - timer.began) / std::chrono::seconds(1);
+    ages[key] = timer.is_withheld ? 0 : (now - timer.began) / std::chrono::seconds(1);
   return ages;
 }
 

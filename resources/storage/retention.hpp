@@ -35,8 +35,12 @@ class RetentionTimers {
   void set_period(Duration period) { period_ = period; }
   // Makes the next update() start all ages at zero, and have the stored ones overwritten.
   void discard_stored_ages() { discards_stored_ = true; }
-  // Makes the next update() start the age of this disk at zero.
-  void restart(const RetainedDisk& disk);
+  // Records that the leader keeps an expired disk. Its stored age is zero, because the reason can
+  // end while the agent is down.
+  void withhold(const RetainedDisk& disk);
+  [[nodiscard]] bool is_withheld(const RetainedDisk& disk) const;
+  // Makes the next update() start the age of a withheld disk at zero.
+  void release(const RetainedDisk& disk);
 
   // Sets `expires_at` of all disks, on the clock of `wall_seconds`. The first call takes over the
   // ages in `stored`. Unless the list `is_complete`, the timers of the
@@ -50,6 +54,7 @@ class RetentionTimers {
   struct Timer {
     Time began{};
     std::int64_t expires_at = 0;
+    bool is_withheld = false;
   };
 
   Duration period_;

@@ -292,6 +292,18 @@ TEST(RetentionPolicy, ANewPeriodAppliesToTheAgeThatADiskHasReached) {
   EXPECT_EQ(disks[0].expires_at, 1000);
 }
 
+TEST(RetentionPolicy, AWithheldDiskGetsAWholePeriodAfterARestartOfTheAgent) {
+  RetentionTimers before(100s), after(100s);
+  std::vector<RetainedDisk> disks(2);
+  disks[0].id = "kept";
+  disks[1].id = "other";
+  before.update(disks, true, {}, 0, 0s);
+  before.withhold(disks[0]);
+  after.update(disks, true, before.take_ages_to_store(500s).value(), 500, 0s);
+  EXPECT_EQ(disks[0].expires_at, 600);
+  EXPECT_EQ(disks[1].expires_at, 500);
+}
+
 TEST(RetentionPolicy, TheAgesOfAFormerClusterDoNotCount) {
   RetentionTimers timers(100s);
   timers.discard_stored_ages();
