@@ -139,6 +139,7 @@ WorkerConfig Agent::worker_config() const {
   worker.mutations = mutations_;
   worker.tunnel = deps_.tunnel;
   worker.name = config_.name;
+  worker.has_guests = config_.has_guests();
   worker.retention.min_free = config_.retention_min_free;
   worker.is_witness = [this] {
     const election::Member* self = node_.members().find(config_.self);

@@ -61,7 +61,9 @@ struct Config {
   std::string secret_key_file;
   Secret secret_key;       // The key in that file.
   std::string hypervisor;  // The libvirt URI.
-  std::string images;      // A directory.
+  // The VMs of libvirt's test driver have no guests.
+  [[nodiscard]] bool has_guests() const { return !hypervisor.starts_with("test"); }
+  std::string images;  // A directory.
   std::vector<NetworkConfig> networks;
   Capacity capacity;
   std::optional<std::uint64_t> retention_min_free;  // RetentionPolicy::min_free

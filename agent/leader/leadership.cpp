@@ -22,12 +22,11 @@ void Leadership::begin_term(Term term, const std::string& crashed, std::function
   has_started_ = false;
   began_ = deps_.executor.now();
   const Config& config = context_.config;
-  const bool has_guests =
-      !config.hypervisor.starts_with("test");  // libvirt's test driver has none.
-  leader_ = std::make_unique<Leader>(term,
-                                     LeaderConfig{mutations_, context_.node.record().cluster,
-                                                  safe_mode_, config.policy_defaults, has_guests},
-                                     deps_);
+  leader_ =
+      std::make_unique<Leader>(term,
+                               LeaderConfig{mutations_, context_.node.record().cluster, safe_mode_,
+                                            config.policy_defaults, config.has_guests()},
+                               deps_);
   // The controllers run in this order, after those that the Leader adds itself.
   leader_->add(make_gateway_vms_controller(), always);
   leader_->add(make_path_faults_controller(*context_.path_faults, *leader_));

@@ -747,7 +747,7 @@ void Worker::report_soon() {
       hangs_.update(local, migrator_.find_outgoing(name), last_poll_.disks.pool.access);
       if (local.guest_monitor)
         local.guest_monitor->stalls().note_guest_silence(local.hang.silence());
-      boots_.update(local);
+      if (config_.has_guests) boots_.update(local);
       claims_.update(local);
       instances.push_back(&local);
     }

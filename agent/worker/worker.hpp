@@ -66,6 +66,7 @@ struct WorkerConfig {
   // Returns whether this host is a witness, which runs no VMs. An empty function means that it is
   // not.
   std::function<bool()> is_witness{};
+  bool has_guests = true;  // Config::has_guests()
 };
 
 // The parts of the agent that a worker needs.
