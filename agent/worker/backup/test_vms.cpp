@@ -10,6 +10,7 @@
 #include "resources/desired/desired.hpp"
 #include "resources/desired/guest_needs.hpp"
 #include "resources/desired/script_input.hpp"
+#include "resources/guest/boot_secrets.hpp"
 #include "resources/guest/scripts.hpp"
 
 namespace cierzo {
@@ -114,10 +115,21 @@ class Verifier {
       const std::string what = sign.from_host && role
                                    ? "the health check of " + role->name.value
                                    : std::string(is_closed ? "the guest" : "the guest agent");
-      refuse(what + " in the test VM of " + name.value + " did not " +
-             (sign.from_host && role ? "pass" : "respond") + " within " + format_duration(limit) +
-             (error.empty() ? "" : ": " + error) +
-             "; its console ends with: " + brief(strip_control_characters(sandbox_.console(name))));
+      // cloud-init cannot install the guest agent on an empty disk here, whatever the backup has.
+      const bool may_lack_agent =
+          !instance.stateful && instance.network == NetworkBy::cloud_init && !is_closed;
+      const std::string console =
+          redact_user_data(sandbox_.console(name), instance.cloud_init.user_data.reveal());
+      refuse(
+          may_lack_agent ? FailureKind::no_capacity : FailureKind::other,
+          what + " in the test VM of " + name.value + " did not " +
+              (sign.from_host && role ? "pass" : "respond") + " within " + format_duration(limit) +
+              (error.empty() ? "" : ": " + error) +
+              (may_lack_agent
+                   ? "; a test VM has no package mirror, so its image needs qemu-guest-agent"
+                   : "") +
+              "; its console ends with: " +
+              quote_output(brief(remove_generated_passwords(strip_control_characters(console)))));
     }
     if (needs_commands || is_closed) return needs_commands;
     return sandbox_.run(name, {"true", {}, {}, test_vm_boot_limit}).outcome.ok();

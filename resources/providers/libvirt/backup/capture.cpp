@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "resources/common/script_output.hpp"
 #include "resources/common/text.hpp"
 #include "resources/domain_xml/backup.hpp"
 #include "resources/model/spec.hpp"
@@ -64,9 +65,9 @@ std::string script_error(const GuestCommand& command, const GuestProgress& end) 
   if (end.outcome.ok() && end.exit_code == 0) return {};
   return "the script " + command.log + " failed: " +
          (!end.outcome.ok() ? end.outcome.text
-          : was_killed(end)
-              ? "killed after " + format_duration(command.timeout)
-              : "exit status " + std::to_string(end.exit_code) + ": " + brief(end.last_lines));
+          : was_killed(end) ? "killed after " + format_duration(command.timeout)
+                            : "exit status " + std::to_string(end.exit_code) + ": " +
+                                  quote_output(brief(end.last_lines)));
 }
 
 }  // namespace
