@@ -189,6 +189,10 @@ class BackupReader : FieldReport {
       if (!is_covered && !storage_traits(instance.disk).managed)
         obstacle = "needs every role with `disk_mode: shared` in `roles`";
     }
+    for (const auto& [name, attribute] : context_.type.attributes) {
+      if (attribute.kind == AttributeKind::share && value_or(whole.attributes, name).contains(':'))
+        obstacle = "needs `" + name + "`, whose NFS server a test VM cannot reach";
+    }
     if (!unsaved.empty() && whole.ensure != Ensure::absent) {
       error(attribute_.at,
             "cannot include the writable disks of a domain template; move their data to `volumes`, "

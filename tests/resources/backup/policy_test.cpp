@@ -50,6 +50,11 @@ TEST(BackupPolicy, VerifiesScheduledBackupsWeeklyUnlessThatCannotWork) {
       "g.yaml");
   EXPECT_EQ(shared.resource.value().backup.value().verify, 0);
   EXPECT_TRUE(testing::PrintToString(shared.messages).contains("is not verified"));
+  const Read batch = read_manifest(
+      "slurm: {s: {ensure: running, backup: {repo: nas}, home: 'nas:/home', head: [10.0.0.1, a], "
+      "compute: [10.0.0.2, a]}}",
+      "s.yaml");
+  EXPECT_EQ(batch.resource.value().backup.value().verify, 0);
 }
 
 TEST(BackupPolicy, HasTimesOfDayInATimeZone) {
