@@ -6,6 +6,7 @@
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/runtime/clock.hpp"
 #include "monitor/metrics/prometheus.hpp"
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
 
 namespace cierzo {
@@ -31,8 +32,8 @@ void add_backups(Exposition& out, const Leader& leader) {
   using History = const backup::History&;
   using Policy = const std::optional<BackupPolicy>&;
   using Declared = const DesiredResource&;
-  by_resource("backup_age_seconds", "Age of the last backup.",
-              [&](History history, Policy, Declared) { return age(history.last_at()); });
+  by_resource("backup_age_seconds", "Age of the last backup of the VM that has waited longest.",
+              [&](History history, Policy, Declared) { return age(all_vms_saved_at(history)); });
   by_resource("backup_verified_age_seconds", "Age of the newest backup that was verified.",
               [&](History history, Policy, Declared) { return age(history.verified_at()); });
   by_resource(

@@ -58,6 +58,19 @@ inline constexpr const char* missing_image = "image ";
       missing, [](const std::string& entry) { return entry.starts_with(missing_vm); });
 }
 
+// Returns when the last backup of a backup::History was made or, if that lacks VMs, the oldest of
+// their last ones. The result is 0 if there is none.
+[[nodiscard]] std::int64_t all_vms_saved_at(const auto& history) {
+  std::int64_t oldest = history.last_at();
+  for (const std::string& entry : history.missing()) {
+    if (!entry.starts_with(missing_vm)) continue;
+    const auto saved = std::ranges::find_if(
+        history.saved(), [&](const auto& vm) { return missing_vm + vm.instance() == entry; });
+    oldest = std::min(oldest, saved == history.saved().end() ? 0 : saved->at());
+  }
+  return oldest;
+}
+
 // Returns "it lacks the VM shop-db-2, the disk /dev/sdb". A long list is abridged.
 [[nodiscard]] std::string describe_missing(const std::vector<std::string>& missing);
 

@@ -175,7 +175,8 @@ void note_result(const jobs::Job& job, const jobs::Status& result, std::int64_t 
     }
     if (ok || scheduled) history.set_verify_failures(ok ? 0 : history.verify_failures() + 1);
     if (!ok) return history.set_verify_failed_at(now);
-    if (result.backups().empty()) return;
+    // The test VM of a VM that the backup lacks has had empty disks.
+    if (result.backups().empty() || lacks_vm(listed.missing())) return;
     // Another cluster's sequence is not comparable, so its backup counts as older than any own.
     const std::int64_t sequence =
         result.backups(0).cluster() == cluster_id ? result.backups(0).sequence() : 0;

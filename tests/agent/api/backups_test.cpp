@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/leader/backup/coordinator.hpp"
+#include "resources/backup/inventory.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo::backups_test {
@@ -143,6 +144,19 @@ TEST_F(BackupRequests, OnlyTheBackupOfADeletedResourceIsDeletedByItsId) {
   EXPECT_EQ(job.backup().id(), "05016a91");
   store(plain("shop", "10.0.0.11"));
   EXPECT_NE(query("DELETE", "/{id}", request).body.find("shop exists"), std::string::npos);
+}
+
+TEST(BackupAge, IsThatOfTheVmThatHasWaitedLongest) {
+  backup::History history;
+  history.set_last_at(900);
+  history.add_missing("image a.qcow2");
+  EXPECT_EQ(all_vms_saved_at(history), 900);
+  history.add_missing("VM db");
+  EXPECT_EQ(all_vms_saved_at(history), 0);
+  backup::History::Saved& saved = *history.add_saved();
+  saved.set_instance("db");
+  saved.set_at(100);
+  EXPECT_EQ(all_vms_saved_at(history), 100);
 }
 
 }  // namespace
