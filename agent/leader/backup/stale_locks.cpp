@@ -1,5 +1,6 @@
 #include "agent/leader/backup/stale_locks.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/leader/jobs/conflicts.hpp"
@@ -22,20 +23,23 @@ void StaleLocks::remove(JobRound& round, const BackupRecords& records) {
   for (const auto& [id, job] : round.coordinator.records()) {
     const backup::Repository* repository =
         find_value(records.repositories, job.backup().repository());
-    if (job.state() != jobs::FAILED || !job_does(job, Use::uses_repository) ||
+    const bool was_repeated = job.backup().repeats() > 0 && job.ended_at() != 0;
+    if ((job.state() != jobs::FAILED && !was_repeated) || !job_does(job, Use::uses_repository) ||
         repository == nullptr || round.deps.wall_seconds() - job.ended_at() > lock_expiry_seconds)
       continue;
-    for (const backup::Part& part : job.parts()) {
+    for (const HostView& host : round.cluster().hosts) {
+      // A repeated job no longer has the parts of its earlier attempts.
+      if (!was_repeated && !std::ranges::contains(job.parts(), host.id.value, &backup::Part::host))
+        continue;
       jobs::Task task;
-      task.set_id("unlock-" + id + "-" + std::to_string(part.host()));
+      task.set_id("unlock-" + id + "-" + std::to_string(host.id.value));
       if (!finished_.contains(task.id())) {
-        const HostView* host = find_by(round.cluster().hosts, &HostView::id, HostId{part.host()});
-        if (host == nullptr || host->state != HostState::online) continue;
+        if (host.state != HostState::online) continue;
         task.set_kind(jobs::UNLOCK);
         task.set_keeps_live_locks(true);
         *task.mutable_repository() = *repository;
         // A failure is not repeated, because the lock expires by itself.
-        if (round.coordinator.run_query_task(host->id, task) == nullptr) continue;
+        if (round.coordinator.run_query_task(host.id, task) == nullptr) continue;
       }
       finished.insert(task.id());
     }
