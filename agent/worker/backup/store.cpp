@@ -165,7 +165,11 @@ BackupScripts backup_scripts_of(const DesiredResource& desired, const Instance& 
 }
 
 void back_up_vm_disks(const TaskContext& context) {
-  PartWriter(context).write();
+  const Outcome outcome = guarded([&] { PartWriter(context).write(); });
+  // A sync cancels the backup and then changes the disk's nodes. QEMU's error would hide that
+  // cause, by which the leader knows to repeat the backup.
+  if (!outcome.ok()) context.control.check();
+  require_ok(outcome);
   // An unmounted NAS can uncover a repository that was once created below its mount point.
   const backup::Repository& repository = context.task.repository();
   if (context.task.part_index() == 0 && !repository.allow_local() &&
