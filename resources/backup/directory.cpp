@@ -9,7 +9,9 @@ std::string find_directory_problem(const std::string& path,
   std::vector<std::string> local, apart;
   for (const DirectorySight& sight : sights) {
     if (!sight.error.empty()) return sight.host + " cannot check " + path + ": " + sight.error;
-    if (sight.is_local) local.push_back(sight.host);
+    // One of several hosts may export its disk to the others.
+    if (sight.is_local || (sight.is_on_local_file_system && sights.size() == 1))
+      local.push_back(sight.host);
     if (sight.config != sights.front().config || (sight.config.empty() && !sight.has_marker))
       apart.push_back(sight.host);
   }

@@ -15,6 +15,7 @@ struct DirectorySight {
   bool is_local = false;
   std::string config{};
   bool has_marker = false;
+  bool is_on_local_file_system = false;
 };
 
 // Returns why the path is not one directory that all hosts share and that outlasts each of them, or

@@ -276,8 +276,8 @@ std::optional<std::string> await_directory_check(Leader& leader, const std::vect
     const std::string error = seen->state() != jobs::SUCCEEDED ? seen->message()
                               : seen->has_directory()          ? ""
                                                                : "its agent is too old for that";
-    sights.push_back(
-        {leader.host_name(host), error, found.is_local(), found.config(), found.has_marker()});
+    sights.push_back({leader.host_name(host), error, found.is_local(), found.config(),
+                      found.has_marker(), found.is_on_local_file_system()});
   }
   if (sights.size() < hosts.size() || run(hosts.front(), Check::UNMARK) == nullptr)
     return std::nullopt;

@@ -6,6 +6,7 @@
 
 #include "resources/common/digest.hpp"
 #include "resources/os/files.hpp"
+#include "resources/os/mounts.hpp"
 
 namespace cierzo {
 namespace {
@@ -34,6 +35,7 @@ backup::Directory check_directory(const std::string& path, const backup::Directo
                                   const std::string& state_directory) {
   backup::Directory found;
   found.set_is_local(is_on_own_disk(path, state_directory));
+  found.set_is_on_local_file_system(is_on_local_file_system(nearest_directory(path)));
   // restic encrypts this file with a random key. The directory may then be mounted read-only.
   if (const std::string config = file_text(path + "/config"); !config.empty())
     found.set_config(sha256(config));

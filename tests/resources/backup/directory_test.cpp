@@ -10,6 +10,12 @@ std::string problem_with(const DirectorySight& first, const DirectorySight& seco
   return find_directory_problem("/nas", {first, second});
 }
 
+TEST(RepositoryDirectory, ASingleHostsDataDiskIsNoNas) {
+  const DirectorySight disk{.host = "a", .has_marker = true, .is_on_local_file_system = true};
+  EXPECT_TRUE(find_directory_problem("/srv/nas", {disk}).contains("own disk of a"));
+  EXPECT_EQ(problem_with(disk, {.host = "b", .has_marker = true}), "");
+}
+
 TEST(BackupDirectory, MustHaveTheFirstHostsMarkerOnEveryHost) {
   const DirectorySight first{.host = "a", .has_marker = true};
   EXPECT_EQ(problem_with(first, {.host = "b", .has_marker = true}), "");
