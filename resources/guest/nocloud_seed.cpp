@@ -10,6 +10,7 @@
 #include "resources/guest/closed_ports.hpp"
 #include "resources/guest/cloud_init_result.hpp"
 #include "resources/guest/machine_id.hpp"
+#include "resources/guest/volumes.hpp"
 
 namespace cierzo {
 namespace {
@@ -99,7 +100,8 @@ fi
 std::string vendor_data(const Instance& instance, const std::vector<GuestInterface>& interfaces,
                         const std::string& network_digest, const std::string& ssh_key) {
   std::string hook = "#cloud-boothook\n#!/bin/sh\n# Cierzo manages this VM.\n";
-  if (!mounted_volumes(instance.volumes).empty()) hook += close_ports_snippet;
+  if (!mounted_volumes(instance.volumes).empty())
+    hook.append(find_volume_data_snippet(instance.volumes)).append(close_ports_snippet);
   hook += renew_machine_id_at_boot_snippet(instance.name.value, interfaces) +
           mark_first_boot_snippet() + "network=" + network_digest + "\n" + network_script;
   if (instance.access == GuestAccess::none) return hook;

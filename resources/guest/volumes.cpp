@@ -253,6 +253,15 @@ GuestDisks guest_disks_of(const VmMetadata& vm) {
   return {vm.disk_bytes != 0, mounted_volumes(vm.volumes), hotplug_of(vm)};
 }
 
+std::string find_volume_data_snippet(const Volumes& volumes) {
+  // The magic number of ext4 is at byte 1080.
+  return std::string(locate_functions) + R"sh(may_have_data=
+find_data() {
+  find_volume "$@" && [ "$(od -An -tx1 -j1080 -N2 "$device")" = ' 00 00' ] || may_have_data=yes
+}
+)sh" + for_each_volume("find_data", volumes);
+}
+
 std::string prepare_mount_points_snippet(const GuestDisks& disks) {
   std::string text = "fstab= PATH=$PATH:/usr/sbin:/sbin\n";
   text.append(locate_functions).append(mount_functions).append(expect_functions);

@@ -36,4 +36,7 @@ struct GuestDisks {
 // Fails unless all the volumes are mounted.
 [[nodiscard]] std::string require_volumes_snippet(const Volumes& volumes);
 
+// Sets $may_have_data unless the guest finds that none of the volumes has a file system yet.
+[[nodiscard]] std::string find_volume_data_snippet(const Volumes& volumes);
+
 }  // namespace cierzo
