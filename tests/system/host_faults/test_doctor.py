@@ -141,7 +141,9 @@ def test_a_firewall_between_two_hosts_that_never_talk(cluster):
             "error ports node3: TCP port 7400 cannot be reached from node2: no answer",
             "error ports node3: TCP port 7899 cannot be reached from node2: no answer",
             "warning dns node3: the DNS server 10.77.0.1 of the network cluster fails a query "
-            "from the host: no answer"]
+            "from the host: no answer",
+            "warning notifications : the cluster has no notification target, so it reports a "
+            "failure to nobody"]
 
 
 def test_a_switch_port_with_a_small_mtu(cluster):
