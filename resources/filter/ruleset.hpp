@@ -41,7 +41,7 @@ struct FilterInput {
   std::vector<std::string> dhcp_servers{};          // The DHCP servers of all networks.
   Leases leases{};
   std::map<InstanceName, UnpinnedPorts> unpinned{};  // `vms` has each of these instances too.
-  AddressesByLink declared{};                        // It has the link of each unpinned port.
+  AddressesByLink declared{};  // The declared addresses on the link of each unpinned port.
   bool operator==(const FilterInput&) const = default;
 };
 

@@ -105,7 +105,8 @@ Assignment assign_backup(const ClusterState& cluster, const StateIndex& index,
                          const DesiredResource& desired, const jobs::Job& job, Duration waited,
                          bool may_omit_vms) {
   Assignment assignment;
-  std::optional<Assignment> obstacle;  // That of an omitted VM, which may pass if there is one.
+  // Why a VM is omitted. An obstacle that may pass takes precedence over a permanent one.
+  std::optional<Assignment> obstacle;
   for (const Instance& instance : desired.instances) {
     if (!is_meant_for_backup(desired, job, instance)) continue;
     if (!job.only_instance().empty() && index.copies(instance).launch)

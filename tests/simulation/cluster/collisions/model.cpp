@@ -62,7 +62,8 @@ void WriteModel::follow_declarations(const Leader& leader, const election::Catal
       Life& life =
           lives_.try_emplace(vm.name, Life{.resource = name, .since = vm.since, .image = vm.image})
               .first->second;
-      if (std::exchange(life.resource, name) != name) life.is_gone = false;  // It was renamed.
+      // A renamed resource keeps its VMs.
+      if (std::exchange(life.resource, name) != name) life.is_gone = false;
       if (std::exchange(life.image, vm.image) != vm.image) allow(vm.name, DiskData{});
       // After a recovery, a new resource has no `since`, so that it adopts what is left.
       const bool is_new =
