@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "manifests/join.hpp"
+#include "manifests/lookalikes.hpp"
 #include "manifests/nearest.hpp"
 
 namespace cierzo::manifests {
@@ -34,7 +35,7 @@ std::string to_string(const Diagnostic& diagnostic) {
   if (!diagnostic.expected.empty()) text += ": " + diagnostic.expected;
   if (!diagnostic.nearest.empty()) text += "; did you mean '" + diagnostic.nearest + "'?";
   if (!diagnostic.accepted.empty()) text += " (accepted: " + join(diagnostic.accepted, ", ") + ")";
-  return text;
+  return reveal_hidden_characters(text);
 }
 
 Diagnostic error_at(Position at, std::string what, std::string expected) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "manifests/text_file.hpp"
+
 namespace cierzo::manifests {
 
 namespace {
@@ -21,7 +23,6 @@ std::string_view skip_comments(std::string_view text) {
 
 // YAML begins with "key:", a quote, a dash or a brace; Puppet with "type {", "Type {" or "$name =".
 bool looks_like_yaml(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // A byte order mark.
   text = skip_comments(text);
   if (text.empty() || std::string_view("\"'-{[%").contains(text[0])) return true;
   if (text.starts_with("x-")) return true;  // The key of shared settings; no type has a hyphen.
@@ -33,9 +34,9 @@ bool looks_like_yaml(std::string_view text) {
 }  // namespace
 
 Syntax syntax_of(std::string_view text, std::string_view file_name) {
-  if (file_name.ends_with(".pp")) return Syntax::puppet;
-  if (file_name.ends_with(".yaml") || file_name.ends_with(".yml")) return Syntax::yaml;
-  return looks_like_yaml(text) ? Syntax::yaml : Syntax::puppet;
+  if (has_ending(file_name, ".pp")) return Syntax::puppet;
+  if (has_ending(file_name, ".yaml") || has_ending(file_name, ".yml")) return Syntax::yaml;
+  return looks_like_yaml(plain_text(text)) ? Syntax::yaml : Syntax::puppet;
 }
 
 Parsed parse(std::string_view text, std::string file_name) {

@@ -4,6 +4,7 @@
 
 #include "manifests/ascii.hpp"
 #include "manifests/print.hpp"
+#include "manifests/scalar.hpp"
 
 namespace cierzo::manifests {
 
@@ -46,8 +47,16 @@ std::string key_text(const std::string& key) {
   return needs_no_quotes(key) ? key : puppet_string(key);
 }
 
+// Puppet lacks some of YAML's forms, and would read 010 as 8. A string attribute needs the text.
+std::string typed_text(const Value& value) {
+  const std::string& text = value.typed;
+  const bool is_same =
+      (value.get<bool>() ? read_puppet_word(text) : read_puppet_number(text)).value == value;
+  return is_same ? text : single_quoted(text);
+}
+
 void append_value(std::string& out, const Value& value, std::size_t indent) {
-  const std::string line = to_line(value, {"undef", " => ", puppet_string, key_text});
+  const std::string line = to_line(value, {"undef", " => ", puppet_string, key_text, typed_text});
   const auto* array = value.get<Array>();
   const auto* hash = value.get<Hash>();
   if (line.size() <= line_width_max || !value.is_collection()) {

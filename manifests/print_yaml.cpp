@@ -19,11 +19,7 @@ constexpr std::size_t flow_width_max = 80;  // A longer collection is printed in
 constexpr std::string_view safe_characters = "_-./@+";
 
 bool looks_like_boolean(const std::string& text) {
-  const std::string lower = to_lowercase(text);
-  for (const std::string_view word : {"y", "n", "yes", "no", "on", "off", "true", "false"}) {
-    if (lower == word) return true;
-  }
-  return false;
+  return parse_boolean(text).has_value() || consists_of(text.size() == 1 ? text : "", "ynYN");
 }
 
 bool is_plain(const std::string& text) {
@@ -32,8 +28,7 @@ bool is_plain(const std::string& text) {
   // An IP address has too many dots to be a number, but 1_000 and 2012-06-14 need quotes.
   if (is_digit(first) && std::count(text.begin(), text.end(), '.') < 2) return false;
   if (!is_alnum(first) && first != '/' && first != '_') return false;
-  const Scalar read = read_plain_scalar(text);
-  return !looks_like_boolean(text) && std::holds_alternative<std::string>(read.value.data);
+  return !looks_like_boolean(text) && read_plain_scalar(text).get<std::string>() != nullptr;
 }
 
 std::string yaml_escape(std::string_view character) {
@@ -65,9 +60,16 @@ std::string string_text(const std::string& text) {
   return is_plain(text) ? text : yaml_string(text);
 }
 
+// Puppet allows a space after a minus.
+std::string typed_number(const Value& value) {
+  std::string text = value.typed;
+  std::erase_if(text, [](char c) { return c == ' ' || is_control(c); });
+  return text;
+}
+
 // Prints a value on one line.
 std::string flow(const Value& value) {
-  return to_line(value, {"null", ": ", string_text, string_text});
+  return to_line(value, {"null", ": ", string_text, string_text, typed_number});
 }
 
 // True for a text of several lines that a literal block (|) reproduces without further indicators.

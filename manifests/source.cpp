@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "manifests/text_file.hpp"
 #include "manifests/utf8.hpp"
 
 namespace cierzo::manifests {
@@ -13,20 +14,23 @@ namespace {
 
 constexpr std::size_t block_size = 256;
 constexpr std::size_t token_shown_max = 40;
-constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
-
-bool continues_character(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
 
 }  // namespace
 
-Source::Source(std::string_view text, std::string file) : text_(text), file_(std::move(file)) {
-  if (text_.starts_with(byte_order_mark)) text_.remove_prefix(byte_order_mark.size());
-  if (text_.size() > text_max) return;  // defect() rejects it, so it needs no index.
+Source::Source(std::string_view bytes, std::string file) : file_(std::move(file)) {
+  if (bytes.size() > text_max) {
+    defect_ = error_at(whole_file(), "file too large",
+                       fmt::format("at most {} bytes, got {}", text_max, bytes.size()));
+  } else if (auto text = decode_text(bytes, file_)) {
+    text_ = std::move(*text);
+  } else {
+    defect_ = std::move(text.error());
+  }
   lines_.push_back(0);
   std::size_t characters = 0;
   for (std::size_t i = 0; i < text_.size(); ++i) {
     if (i % block_size == 0) characters_.push_back(characters);
-    if (!continues_character(text_[i])) ++characters;
+    if (begins_character(text_[i])) ++characters;
     if (text_[i] == '\n') lines_.push_back(i + 1);
   }
 }
@@ -38,28 +42,16 @@ std::size_t Source::characters_before(std::size_t offset) const {
   }
   const auto begin = text_.begin() + static_cast<std::ptrdiff_t>(block * block_size);
   const auto end = text_.begin() + static_cast<std::ptrdiff_t>(offset);
-  const auto more = std::count_if(begin, end, [](char c) { return !continues_character(c); });
+  const auto more = std::count_if(begin, end, begins_character);
   return characters_[block] + static_cast<std::size_t>(more);
 }
 
 Position Source::at(std::size_t offset) const {
-  if (lines_.empty()) return whole_file();
   offset = std::min(offset, text_.size());
   const auto next = std::upper_bound(lines_.begin(), lines_.end(), offset);
   const std::size_t line = static_cast<std::size_t>(next - lines_.begin());
   const std::size_t column = characters_before(offset) - characters_before(lines_[line - 1]) + 1;
   return Position{file_, static_cast<int>(line), static_cast<int>(column)};
-}
-
-std::optional<Diagnostic> Source::defect() const {
-  if (text_.size() > text_max) {
-    return error_at(whole_file(), "file too large",
-                    fmt::format("at most {} bytes, got {}", text_max, text_.size()));
-  }
-  const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
-  if (nul < invalid) return error_at(at(nul), "NUL byte", "the file must be text");
-  if (invalid == text_.npos) return std::nullopt;
-  return error_at(at(invalid), "invalid UTF-8", "save the file as UTF-8");
 }
 
 std::string token_shown(std::string_view rest) {

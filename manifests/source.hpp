@@ -11,26 +11,26 @@
 
 namespace cierzo::manifests {
 
-// The text must outlive the Source.
 class Source {
  public:
-  Source(std::string_view text, std::string file);
+  Source(std::string_view bytes, std::string file);
 
-  // Returns the text without a leading byte order mark.
+  // Returns the result of decode_text(). It is empty if there is a defect.
   [[nodiscard]] std::string_view text() const { return text_; }
 
   // Returns the position of a byte, clamped to the end. It is fast even if the file is one line.
   [[nodiscard]] Position at(std::size_t offset) const;
   [[nodiscard]] Position whole_file() const { return Position{file_, 0, 0}; }
 
-  // Returns an error if the text is too long, is not UTF-8 or contains NUL.
-  [[nodiscard]] std::optional<Diagnostic> defect() const;
+  // Returns an error if the text is too long, or that of decode_text().
+  [[nodiscard]] const std::optional<Diagnostic>& defect() const { return defect_; }
 
  private:
   [[nodiscard]] std::size_t characters_before(std::size_t offset) const;
 
-  std::string_view text_;
+  std::string text_;
   std::string file_;
+  std::optional<Diagnostic> defect_;
   std::vector<std::size_t> lines_{};       // The offset of each line's first byte.
   std::vector<std::size_t> characters_{};  // The number of characters before each block.
 };

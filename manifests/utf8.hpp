@@ -15,6 +15,9 @@ namespace cierzo::manifests {
 // Replaces each byte that belongs to no valid character with one '?'.
 [[nodiscard]] std::string replace_invalid_utf8(std::string_view bytes);
 
+// True unless the byte continues a character.
+[[nodiscard]] constexpr bool begins_character(char byte) { return (byte & 0xc0) != 0x80; }
+
 // Returns the length in bytes of the first character, or 0 if it is invalid or missing.
 [[nodiscard]] std::size_t utf8_length(std::string_view bytes);
 

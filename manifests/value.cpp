@@ -56,6 +56,7 @@ std::string to_line(const Value& value, const Notation& notation) {
   const auto entry = [&](const Entry& member) {
     return notation.key(member.key).append(notation.arrow) + item(member.value);
   };
+  if (notation.typed && !value.typed.empty()) return notation.typed(value);
   if (const auto* flag = value.get<bool>()) return *flag ? "true" : "false";
   if (const auto* number = value.get<std::int64_t>()) return std::to_string(*number);
   if (const auto* number = value.get<double>()) return print_double(*number);
@@ -70,7 +71,9 @@ Array as_list(const Value& value) {
 }
 
 std::string shown(const Value& value) {
-  std::string text = to_line(value, {"undef", " => ", quote_for_message, verbatim});
+  std::string text = to_line(value, {"undef", " => ", quote_for_message, verbatim, as_typed});
+  if (value.is_ambiguous_number() && text.size() <= shown_max)
+    return text + " (a leading zero is ambiguous in YAML; remove it)";
   if (text.size() <= shown_max) return text;
   std::size_t end = shown_max;
   while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80)

@@ -17,6 +17,9 @@ struct Position {
   std::string file{};
   int line{0};
   int column{0};
+
+  // False for what Cierzo has stored, which must stay valid when a check for typos is added.
+  [[nodiscard]] bool is_in_text() const { return line > 0; }
 };
 
 struct Value;
@@ -29,8 +32,10 @@ struct Value {
   // finite, and the nesting depth is at most value_nesting_max.
   std::variant<std::monostate, bool, std::int64_t, double, std::string, Array, Hash> data;
   Position at{};
+  // The source text of a number or a boolean, which a string attribute gets: "2.10", "True".
+  std::string typed{};
 
-  // Equality ignores positions, but not the order of keys.
+  // Equality ignores positions and source texts, but not the order of keys.
   friend bool operator==(const Value& a, const Value& b);
 
   template <class T>
@@ -38,6 +43,8 @@ struct Value {
     return std::get_if<T>(&data);
   }
   [[nodiscard]] bool is_null() const { return data.index() == 0; }
+  // True for YAML's 010, which is a string, and as a number 8 or 10 depending on the parser.
+  [[nodiscard]] bool is_ambiguous_number() const { return get<std::string>() && !typed.empty(); }
   [[nodiscard]] bool is_collection() const { return get<Array>() || get<Hash>(); }
 };
 
@@ -79,10 +86,12 @@ struct Notation {
   std::string_view null, arrow;  // `arrow` separates a key from its value.
   std::string (*string)(const std::string&);
   std::string (*key)(const std::string&);
+  std::string (*typed)(const Value&) = nullptr;  // Prints a value that has a source text.
 };
 [[nodiscard]] std::string to_line(const Value& value, const Notation& notation);
 // For a Notation that does not quote.
 [[nodiscard]] inline std::string verbatim(const std::string& text) { return text; }
+[[nodiscard]] inline std::string as_typed(const Value& value) { return value.typed; }
 
 // Returns the elements of an array. Any other value counts as a list of one.
 [[nodiscard]] Array as_list(const Value& value);
@@ -94,6 +103,9 @@ struct Notation {
 // Puppet's reserved words.
 [[nodiscard]] bool is_type_name(std::string_view text);
 [[nodiscard]] bool is_attribute_name(std::string_view text);
+
+inline constexpr std::string_view role_name_rule =
+    "a role's name must consist of lowercase letters and digits, and begin with a letter";
 
 // True if the name suggests a password, secret or token, whose value no message may quote.
 [[nodiscard]] bool is_secret_name(std::string_view name);

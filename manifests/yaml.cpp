@@ -1,6 +1,7 @@
 // Converts a YAML tree of types, titles and attributes into declarations.
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "manifests/ascii.hpp"
@@ -22,7 +23,7 @@ class ManifestReader {
     parsed_.diagnostics = std::move(diagnostics);
   }
 
-  Parsed read(const YamlNode& root) {
+  void read(const YamlNode& root) {
     if (root.kind != YamlNode::Kind::null && root.kind != YamlNode::Kind::mapping) {
       reject(root.at, "invalid manifest",
              "expected types with titles, as in 'torque: {mytorque: {ensure: running}}'");
@@ -30,6 +31,9 @@ class ManifestReader {
     for (const YamlEntry& type : root.entries) {
       if (!type.key.starts_with("x-")) read_type(type);  // An x- key only holds anchors.
     }
+  }
+
+  Parsed finish() {
     mark_incomplete();
     sort_and_truncate(parsed_.diagnostics);
     // An error in an anchored node is found once per alias, so remove the duplicates.
@@ -77,16 +81,17 @@ class ManifestReader {
     Declaration declaration{type, title.key, {}, title.at, true, of.at};
     for (const YamlEntry& attribute : title.value.entries) {
       if (!is_attribute_name(attribute.key)) {
-        reject(attribute.at, "'" + attribute.key + "'", std::string(attribute_name_rule));
+        const bool is_role = !attribute.value.entries.empty() || !attribute.value.children.empty();
+        reject(attribute.at, "'" + attribute.key + "'",
+               std::string(is_role ? role_name_rule : attribute_name_rule));
       }
-      const std::size_t before = parsed_.diagnostics.size();
-      Value value = yaml_value(attribute.value, parsed_.diagnostics);
-      if (is_secret_name(attribute.key)) {  // The errors must not quote a secret.
-        for (std::size_t i = before; i < parsed_.diagnostics.size(); ++i) {
-          parsed_.diagnostics[i].what = attribute.key;
-        }
-      }
-      declaration.attributes.push_back(Entry{attribute.key, std::move(value), attribute.at});
+      declaration.attributes.push_back({attribute.key, yaml_value(attribute.value), attribute.at});
+    }
+    report_blank_values(title.value, type + "." + title.key, Severity::error, parsed_.diagnostics);
+    const auto [first, is_new] = lines_.emplace(std::pair(type, title.key), title.at.line);
+    if (!is_new) {
+      return reject(title.at, type + "." + title.key,
+                    "duplicate resource, first on line " + std::to_string(first->second));
     }
     parsed_.declarations.push_back(std::move(declaration));
   }
@@ -107,6 +112,7 @@ class ManifestReader {
   }
 
   Parsed parsed_{};
+  std::map<std::pair<std::string, std::string>, int> lines_{};  // By type and title.
 };
 
 // A number of the YAML 1.2 core schema, split into its sign and digits.
@@ -138,14 +144,9 @@ bool is_decimal(std::string_view text) {
   return (whole.empty() || all_digits(whole)) && (fraction.empty() || all_digits(fraction));
 }
 
-Scalar invalid(std::string_view text, const std::string& why) {
-  return Scalar{Value{std::string(text)}, why};
-}
-
-Scalar integer(std::string_view text, std::string_view digits, int base, bool negative) {
+Value integer(std::string_view text, std::string_view digits, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(digits, base, negative);
-  if (!value) return invalid(text, "does not fit in 64 bits; quote it to make it a string");
-  return Scalar{Value{*value}, {}};
+  return value ? Value{*value, {}, std::string(text)} : Value{std::string(text)};
 }
 
 bool is_one_of(std::string_view text, std::initializer_list<std::string_view> words) {
@@ -154,14 +155,18 @@ bool is_one_of(std::string_view text, std::initializer_list<std::string_view> wo
 
 }  // namespace
 
-Scalar read_plain_scalar(std::string_view text) {
-  if (is_one_of(text, {"", "~", "null", "Null", "NULL"})) return Scalar{};
-  if (is_one_of(text, {"true", "True", "TRUE"})) return Scalar{Value{true}, {}};
-  if (is_one_of(text, {"false", "False", "FALSE"})) return Scalar{Value{false}, {}};
+std::optional<bool> parse_boolean(std::string_view text) {
+  const std::string word = to_lowercase(std::string(text));
+  if (is_one_of(word, {"true", "yes", "on"})) return true;
+  return is_one_of(word, {"false", "no", "off"}) ? std::optional(false) : std::nullopt;
+}
+
+Value read_plain_scalar(std::string_view text) {
+  const std::string typed(text);
+  if (is_one_of(text, {"", "~", "null", "Null", "NULL"})) return {};
+  if (is_one_of(text, {"true", "True", "TRUE"})) return {true, {}, typed};
+  if (is_one_of(text, {"false", "False", "FALSE"})) return {false, {}, typed};
   const auto [negative, digits] = split_sign(text);
-  if (is_one_of(digits, {".inf", ".Inf", ".INF", ".nan", ".NaN", ".NAN"})) {
-    return invalid(text, "infinity and NaN are not supported; quote it to make it a string");
-  }
   if (text.starts_with("0x") && consists_of(text.substr(2), hex_digits)) {
     return integer(text, text.substr(2), 16, false);
   }
@@ -169,42 +174,55 @@ Scalar read_plain_scalar(std::string_view text) {
     return integer(text, text.substr(2), 8, false);
   }
   if (all_digits(digits)) {
-    if (digits.size() > 1 && digits[0] == '0') {
-      return invalid(text, "a leading zero is ambiguous in YAML; remove it, or quote the value");
-    }
+    if (digits.size() > 1 && digits[0] == '0') return {typed, {}, typed};
     return integer(text, digits, 10, negative);
   }
-  if (!is_decimal(digits)) return Scalar{Value{std::string(text)}, {}};
-  const std::optional<double> value = parse_double(digits);
-  if (!value) return invalid(text, "number out of range");
-  return Scalar{Value{negative ? -*value : *value}, {}};
+  const std::optional<double> value = is_decimal(digits) ? parse_double(digits) : std::nullopt;
+  return value ? Value{negative ? -*value : *value, {}, typed} : Value{typed};
 }
 
-Value yaml_value(const YamlNode& node, std::vector<Diagnostic>& diagnostics) {
+Value yaml_value(const YamlNode& node) {
   if (node.kind == YamlNode::Kind::null) return {{}, node.at};
   if (node.kind == YamlNode::Kind::sequence) {
     Array array;
-    for (const YamlNode& child : node.children) array.push_back(yaml_value(child, diagnostics));
+    for (const YamlNode& child : node.children) array.push_back(yaml_value(child));
     return {std::move(array), node.at};
   }
   if (node.kind == YamlNode::Kind::mapping) {
     Hash hash;
     for (const YamlEntry& entry : node.entries) {
-      hash.push_back(Entry{entry.key, yaml_value(entry.value, diagnostics), entry.at});
+      hash.push_back(Entry{entry.key, yaml_value(entry.value), entry.at});
     }
     return {std::move(hash), node.at};
   }
-  if (node.quoted) return {node.text, node.at};
-  Scalar scalar = read_plain_scalar(node.text);
-  if (!scalar.error.empty()) {
-    diagnostics.push_back(error_at(node.at, "'" + node.text + "'", scalar.error));
+  Value value = node.quoted ? Value{node.text} : read_plain_scalar(node.text);
+  value.at = node.at;
+  return value;
+}
+
+void report_blank_values(const YamlNode& node, const std::string& path, Severity severity,
+                         std::vector<Diagnostic>& diagnostics) {
+  for (const YamlNode& child : node.children)
+    report_blank_values(child, path, severity, diagnostics);
+  const bool lists_names =
+      is_one_of(path.substr(path.rfind('.') + 1), {"attributes", "outputs", "roles", "users"});
+  for (const YamlEntry& entry : node.entries) {
+    const std::string below = path.empty() ? entry.key : path + "." + entry.key;
+    report_blank_values(entry.value, below, severity, diagnostics);
+    // A key with a colon lacks a space, which the error for an unknown name says.
+    if (!entry.value.is_blank || lists_names || entry.key.contains(':')) continue;
+    diagnostics.push_back(error_at(
+        entry.at, below,
+        "has no value; add one, or remove the key. A value that begins with # or & needs quotes"));
+    diagnostics.back().severity = severity;
   }
-  return {std::move(scalar.value.data), node.at};
 }
 
 Parsed parse_yaml(std::string_view text, std::string file_name) {
-  YamlTree tree = parse_yaml_tree(text, std::move(file_name));
-  return ManifestReader(std::move(tree.diagnostics)).read(tree.root);
+  YamlTree tree = parse_yaml_documents(text, std::move(file_name));
+  ManifestReader reader(std::move(tree.diagnostics));
+  for (const YamlNode& document : tree.root.children) reader.read(document);
+  return reader.finish();
 }
 
 }  // namespace cierzo::manifests

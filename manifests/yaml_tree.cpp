@@ -13,79 +13,28 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
-#include "manifests/number.hpp"
+#include "manifests/lookalikes.hpp"
 #include "manifests/source.hpp"
-#include "manifests/utf8.hpp"
+#include "manifests/yaml_scanner_gaps.hpp"
 
 namespace cierzo::manifests {
 
 namespace {
 
-// yaml-cpp decodes the escapes \_ (U+00A0) and \N (U+0085) as single bytes. This converts them to
-// UTF-8. They are the only invalid bytes that a scalar can contain.
-std::string with_latin_escapes_fixed(std::string_view text) {
-  std::string fixed;
-  while (!text.empty()) {
-    const std::size_t length = utf8_length(text);
-    if (length == 0) (void)append_utf8(fixed, static_cast<unsigned char>(text[0]));
-    fixed += text.substr(0, length);
-    text.remove_prefix(std::max<std::size_t>(1, length));
-  }
-  return fixed;
-}
-
-// JSON writes a character beyond U+FFFF as two escapes, such as \ud83d\ude00, which yaml-cpp
-// refuses. Their backslashes are therefore replaced with a byte that UTF-8 never has, which keeps
-// all positions.
-constexpr char hidden_backslash = '\xc0';
-constexpr std::size_t surrogate_pair_length = 12;
-
-// Returns the character of the surrogate pair at the start of the text, or none.
-std::optional<unsigned> read_surrogate_pair(std::string_view text, char backslash) {
-  if (text.size() < surrogate_pair_length) return std::nullopt;
-  const auto bits_of = [&](std::size_t at, unsigned first) -> std::optional<unsigned> {
-    const unsigned unit = parse_number<unsigned>(text.substr(at + 2, 4), 16).value_or(0);
-    if (text[at] != backslash || text[at + 1] != 'u' || (unit & 0xfc00U) != first)
-      return std::nullopt;
-    return unit - first;
-  };
-  const auto high = bits_of(0, 0xd800), low = bits_of(surrogate_pair_length / 2, 0xdc00);
-  return high && low ? std::optional(0x10000 + (*high << 10) + *low) : std::nullopt;
-}
-
-std::string hide_surrogate_pairs(std::string text) {
-  for (std::size_t at = 0; (at = text.find('\\', at)) != text.npos; at += 2) {
-    if (read_surrogate_pair(std::string_view(text).substr(at), '\\'))
-      text[at] = text[at + surrogate_pair_length / 2] = hidden_backslash;
-  }
-  return text;
-}
-
-// Decodes the hidden pairs of a scalar. Without escapes, they become the text that they were.
-std::string restore_surrogate_pairs(std::string_view text, bool has_escapes) {
-  std::string restored;
-  while (!text.empty()) {
-    const bool is_hidden = text[0] == hidden_backslash;
-    const auto character =
-        is_hidden && has_escapes ? read_surrogate_pair(text, hidden_backslash) : std::nullopt;
-    if (!character || !append_utf8(restored, *character)) restored += is_hidden ? '\\' : text[0];
-    text.remove_prefix(character ? surrogate_pair_length : 1);
-  }
-  return restored;
-}
-
 // Limits alias expansion, because a few lines of nested aliases could exhaust the memory.
-constexpr std::size_t aliased_max = 100'000;
+constexpr std::size_t aliased_max = 100'000, aliased_bytes_max = 16 * text_max;
+constexpr std::string_view string_tag = "tag:yaml.org,2002:str";
 
 struct Extent {
-  std::size_t nodes = 1, levels = 0;  // `levels` is the nesting depth.
+  std::size_t nodes = 1, bytes = 0, levels = 0;  // `levels` is the nesting depth.
 };
 
 Extent extent_of(const YamlNode& node) {
-  Extent all;
+  Extent all{.bytes = node.text.size()};
   const auto add = [&](const YamlNode& child) {
     const Extent part = extent_of(child);
     all.nodes += part.nodes;
+    all.bytes += part.bytes;
     all.levels = std::max(all.levels, part.levels);
   };
   for (const YamlNode& child : node.children) add(child);
@@ -102,31 +51,31 @@ struct Stop {};  // Unwinds yaml-cpp's recursion. It is caught in this file.
 // hides. An alias becomes a copy of the anchored node, with that node's positions.
 class TreeBuilder : public YAML::EventHandler {
  public:
-  TreeBuilder(const Source& source, YamlTree& tree, Severity missing_colon)
-      : source_(source),
-        tree_(tree),
-        diagnostics_(tree.diagnostics),
-        missing_colon_(missing_colon) {}
+  TreeBuilder(const Source& source, YamlTree& tree, Severity typos)
+      : source_(source), tree_(tree), diagnostics_(tree.diagnostics), typos_(typos) {}
 
-  // Closes all open collections and returns the tree.
-  [[nodiscard]] YamlNode take() {
+  // Closes all open collections.
+  void finish() {
     ended_ = true;
     while (!open_.empty()) close();
-    return std::move(root_);
   }
 
   void OnDocumentStart(const YAML::Mark& mark) override {
-    if (std::exchange(document_seen_, true)) {
-      report_syntax(place(mark), "second document ('---')",
-                    "a file must contain only one document");
+    // yaml-cpp starts empty documents forever at a token that it cannot use, such as a comma.
+    if (std::exchange(document_offset_, mark.pos) == mark.pos) {
+      report_syntax(place(mark), "YAML syntax error", "unexpected token; quote the value");
       throw Stop{};
     }
+    anchors_.clear();
+    if (tree_.syntax_error || !std::exchange(document_seen_, true)) return;
+    tree_.syntax_error =
+        error_at(place(mark), "second document ('---')", "the file must have only one");
   }
   void OnDocumentEnd() override {}
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     YamlNode null = node(YamlNode::Kind::null, mark);
-    check_colon(null);
+    null.is_blank = !lacks_colon(null) && !spells_null(mark);
     if (anchor != YAML::NullAnchor) anchors_[anchor] = null;
     add(std::move(null));
   }
@@ -139,25 +88,19 @@ class TreeBuilder : public YAML::EventHandler {
     }
     const Extent extent = extent_of(found->second);
     check_depth(open_.size() + extent.levels, place(mark));
-    aliased_ += extent.nodes;
-    if (aliased_ > aliased_max) {
-      report(place(mark), "alias (*)",
-             fmt::format("aliases expand to more than {} values in total", aliased_max));
-      throw Stop{};
-    }
+    count_copy(extent, place(mark));
     add(found->second);
   }
 
   void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                 const std::string& value) override {
-    check_tag(mark, tag);
+    if (tag != string_tag) check_tag(mark, tag);
     YamlNode scalar = node(YamlNode::Kind::scalar, mark);
-    scalar.quoted = tag == "!";  // yaml-cpp tags a quoted or block scalar "!", and a plain one "?".
-    scalar.text = with_latin_escapes_fixed(
-        value.contains(hidden_backslash)
-            ? restore_surrogate_pairs(value, scalar.quoted && has_double_quotes(mark))
-            : value);
-    if (scalar.quoted) check_quotes(mark);
+    // yaml-cpp tags a quoted or block scalar "!", and a plain one "?".
+    scalar.quoted = tag == "!" || tag == string_tag;
+    scalar.text = restore_scalar(value, tag == "!" && has_double_quotes(mark));
+    if (tag == "!") check_quotes(mark);
+    if (!scalar.quoted) check_lookalikes(scalar);
     if (value.contains('\0')) {
       report(scalar.at, "NUL character", "not allowed in a string");
       scalar.text.clear();
@@ -215,8 +158,9 @@ class TreeBuilder : public YAML::EventHandler {
 
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
     if (tag.empty() || tag == "?" || tag == "!") return;
-    report(place(mark), "tag '" + tag + "'", "tags are not supported; remove it");
-    // The tag is not quoted here, because it is often a password that begins with '!'.
+    // The tag is not quoted, because it is often a password that begins with '!'.
+    report(place(mark), "tag",
+           "tags are not supported; remove it, or quote a value that begins with '!'");
     if (!tag.starts_with("tag:yaml.org,") && !tree_.syntax_error)
       tree_.syntax_error =
           error_at(place(mark), "unknown tag", "quote a text that begins with '!'");
@@ -234,15 +178,44 @@ class TreeBuilder : public YAML::EventHandler {
 
   // yaml-cpp takes a last line without a colon for a key. It then puts the value at the key's own
   // position, which no value after a colon has.
-  void check_colon(const YamlNode& value) {
-    if (open_.empty()) return;
+  bool lacks_colon(const YamlNode& value) {
+    if (open_.empty()) return false;
     const Open& parent = open_.back();
-    if (parent.is_block && parent.key_read && !parent.key_rejected &&
-        parent.key_at.line == value.at.line && parent.key_at.column == value.at.column) {
-      report_syntax(value.at, "line without ':'",
-                    "write it as 'key: value', with a space after the colon");
-      diagnostics_.back().severity = missing_colon_;
-    }
+    if (!parent.is_block || !parent.key_read || parent.key_rejected ||
+        parent.key_at.line != value.at.line || parent.key_at.column != value.at.column)
+      return false;
+    report_syntax(value.at, "line without ':'",
+                  "write it as 'key: value', with a space after the colon");
+    diagnostics_.back().severity = typos_;
+    return true;
+  }
+
+  // The mark of a null that is not spelled out is at the next token, which can be a key.
+  [[nodiscard]] bool spells_null(const YAML::Mark& mark) const {
+    const std::string_view text = source_.text();
+    const std::string_view rest =
+        text.substr(std::min(text.size(), static_cast<std::size_t>(mark.pos)), 5);
+    const std::string_view word = rest.substr(0, rest.find_first_of(" \t\n,]}"));
+    return word == "~" || word == "null" || word == "Null" || word == "NULL";
+  }
+
+  void check_lookalikes(const YamlNode& plain) {
+    const std::string lookalike = describe_lookalike_around(plain.text);
+    if (lookalike.empty()) return;
+    report(plain.at, lookalike, "retype it or, if it is meant, put the text in straight quotes");
+    diagnostics_.back().severity = typos_;
+  }
+
+  void count_copy(const Extent& extent, const Position& at) {
+    aliased_.nodes += extent.nodes;
+    aliased_.bytes += extent.bytes;
+    if (aliased_.nodes <= aliased_max && aliased_.bytes <= aliased_bytes_max) return;
+    report(
+        at, "alias (*)",
+        aliased_.nodes > aliased_max
+            ? fmt::format("aliases expand to more than {} values in total", aliased_max)
+            : fmt::format("aliases expand to more than {} MiB in total", aliased_bytes_max >> 20));
+    throw Stop{};
   }
 
   // yaml-cpp accepts a string without a closing quote, and reports a lone ! tag as quotes.
@@ -280,8 +253,13 @@ class TreeBuilder : public YAML::EventHandler {
       if (last.keys.insert(entry.key).second) last.node.entries.push_back(std::move(entry));
     }
     YamlNode done = std::move(last.node);
-    if (last.anchor != YAML::NullAnchor) anchors_[last.anchor] = done;
+    const YAML::anchor_t anchor = last.anchor;
     open_.pop_back();
+    if (anchor != YAML::NullAnchor && !ended_) {
+      // Each anchor around this one keeps another copy.
+      if (std::ranges::any_of(open_, &Open::anchor)) count_copy(extent_of(done), done.at);
+      anchors_[anchor] = done;
+    }
     add(std::move(done));
   }
 
@@ -298,7 +276,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   void add(YamlNode child) {
     if (open_.empty()) {
-      root_ = std::move(child);
+      if (child.kind != YamlNode::Kind::null) tree_.root.children.push_back(std::move(child));
       return;
     }
     Open& parent = open_.back();
@@ -341,12 +319,12 @@ class TreeBuilder : public YAML::EventHandler {
   const Source& source_;
   YamlTree& tree_;
   std::vector<Diagnostic>& diagnostics_;
-  const Severity missing_colon_;
+  const Severity typos_;
   std::vector<Open> open_{};
-  YamlNode root_{};
   bool document_seen_{false};
+  std::optional<int> document_offset_{};
   std::map<YAML::anchor_t, YamlNode> anchors_{};  // Only complete nodes.
-  std::size_t aliased_{0};                        // The number of nodes that aliases have added.
+  Extent aliased_{.nodes = 0};                    // What the copies of anchored nodes have added.
   bool ended_{false};  // The events have ended, so unfinished keys are not reported.
 };
 
@@ -361,20 +339,46 @@ std::optional<Diagnostic> unprintable(const Source& source) {
   return std::nullopt;
 }
 
-// Converts yaml-cpp's error, with a clearer message for a tab in the indentation.
+// Converts yaml-cpp's error, which names neither the character at fault nor a remedy.
 Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception& error) {
   const std::string_view text = source.text();
   if (!error.mark.is_null()) {
     const std::size_t place = std::min(text.size(), static_cast<std::size_t>(error.mark.pos));
-    const std::size_t before = place == 0 ? std::string_view::npos : text.rfind('\n', place - 1);
-    const std::size_t line = before == std::string_view::npos ? 0 : before + 1;
-    const std::size_t indent = text.find_first_not_of(" \t", line);
-    if (text.substr(line, indent - line).contains('\t')) {
+    const std::size_t begin = text.substr(0, place).rfind('\n') + 1;
+    const std::string_view line = text.substr(begin, text.find('\n', begin) - begin);
+    const std::size_t indent = std::min(line.find_first_not_of(" \t"), line.size());
+    if (line.substr(0, indent).contains('\t'))
       return error_at(std::move(at), "tab in indentation", "indent with spaces");
-    }
   }
-  return error_at(std::move(at), "YAML syntax error",
-                  error.msg + "; check the indentation, brackets and quotes before this point");
+  // The rest of a message can quote a secret, such as the name of an alias.
+  std::string advice = error.msg.substr(0, error.msg.find(": ")) +
+                       "; check the indentation, brackets and quotes before this point";
+  if (error.msg != YAML::ErrorMsg::END_OF_MAP && error.msg != YAML::ErrorMsg::END_OF_SEQ) {
+    advice +=
+        ". Quote a value that has ': ' or begins with one of * & ! % @ ` | > [ {, and in "
+        "brackets one with any of , [ ] { }";
+  }
+  return error_at(std::move(at), "YAML syntax error", std::move(advice));
+}
+
+// `text` is that of the source, or has its offsets. Sets `is_refused` if yaml-cpp refuses it.
+YamlTree scan(const Source& source, std::string text, Severity typos, bool& is_refused) {
+  YamlTree tree;
+  TreeBuilder builder(source, tree, typos);
+  try {
+    std::istringstream stream{hide_from_scanner(std::move(text))};
+    YAML::Parser parser(stream);
+    while (parser.HandleNextDocument(builder)) {
+    }
+  } catch (const Stop&) {
+    // The builder has reported the error.
+  } catch (const YAML::Exception& error) {
+    is_refused = true;
+    tree.diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
+    if (!tree.syntax_error) tree.syntax_error = tree.diagnostics.back();
+  }
+  builder.finish();
+  return tree;
 }
 
 }  // namespace
@@ -384,31 +388,35 @@ const YamlNode* YamlNode::find(std::string_view key) const {
   return entry == entries.end() ? nullptr : &entry->value;
 }
 
-YamlTree parse_yaml_tree(std::string_view text, std::string file_name, Severity missing_colon) {
+YamlTree parse_yaml_documents(std::string_view text, std::string file_name, Severity typos) {
   const Source source(text, std::move(file_name));
   YamlTree tree;
-  tree.root.at = source.whole_file();
-  std::optional<Diagnostic> defect = source.defect();
-  if (!defect) defect = unprintable(source);
-  if (defect) {
+  if (auto defect = source.defect() ? source.defect() : unprintable(source)) {
     tree.diagnostics.push_back(*defect);
     tree.syntax_error = std::move(defect);
-    return tree;
-  }
-  TreeBuilder builder(source, tree, missing_colon);
-  try {
-    std::istringstream stream{hide_surrogate_pairs(std::string(source.text()))};
-    YAML::Parser parser(stream);
-    while (parser.HandleNextDocument(builder)) {
+  } else {
+    bool is_refused = false;
+    const std::string plain(source.text());
+    tree = scan(source, plain, typos, is_refused);
+    if (is_refused && without_idle_tabs(plain) != plain) {
+      std::optional<Diagnostic> for_others = std::move(tree.syntax_error);
+      tree = scan(source, without_idle_tabs(plain), typos, is_refused);
+      tree.syntax_error = std::move(for_others);  // cloud-init's parser refuses such tabs too.
     }
-  } catch (const Stop&) {
-    // The builder has reported the error.
-  } catch (const YAML::Exception& error) {
-    tree.diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
-    if (!tree.syntax_error) tree.syntax_error = tree.diagnostics.back();
   }
-  tree.root = builder.take();
+  tree.root.at = source.whole_file();
   sort_and_truncate(tree.diagnostics);
+  return tree;
+}
+
+YamlTree parse_yaml_tree(std::string_view text, std::string file_name, Severity typos) {
+  YamlTree tree = parse_yaml_documents(text, std::move(file_name), typos);
+  std::vector<YamlNode> documents = std::exchange(tree.root.children, {});
+  if (documents.size() > 1) {
+    tree.diagnostics.push_back(
+        error_at(documents[1].at, "second document ('---')", "the file must have only one"));
+  }
+  if (!documents.empty()) tree.root = std::move(documents.front());
   return tree;
 }
 

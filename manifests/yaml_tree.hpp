@@ -3,7 +3,7 @@
 //
 // yaml-cpp's Node hides common errors: it ignores duplicate keys, reads `010` as 8 and a quoted '3'
 // as a number, and shares state between aliases. This parser uses its events instead. It rejects
-// duplicate or non-scalar keys, tags, several documents, nesting beyond nesting_max, more than
+// duplicate or non-scalar keys, tags other than !!str, nesting beyond nesting_max, more than
 // text_max bytes, NUL and invalid UTF-8. It expands aliases.
 #pragma once
 
@@ -28,6 +28,7 @@ struct YamlNode {
   Position at{};
   std::vector<YamlNode> children;  // A sequence's items.
   std::vector<YamlEntry> entries;  // A mapping's entries, in text order.
+  bool is_blank{false};            // A null that is not spelled out.
 
   // Returns null if the key is missing or this is not a mapping.
   [[nodiscard]] const YamlNode* find(std::string_view key) const;
@@ -49,14 +50,22 @@ struct YamlTree {
   [[nodiscard]] bool ok() const { return !has_errors(diagnostics); }
 };
 
-// Does not throw. After a syntax error, the root holds what was parsed before it. `missing_colon`
-// applies to a last line without a colon, which becomes a key without a value.
+// Does not throw. After a syntax error, the root holds what was parsed before it. `typos` applies
+// to what YAML accepts but nobody means: a last line without a colon, which becomes a key without a
+// value, curly quotes and hidden spaces. Only one document may have content.
 [[nodiscard]] YamlTree parse_yaml_tree(std::string_view text, std::string file_name,
-                                       Severity missing_colon = Severity::error);
+                                       Severity typos = Severity::error);
+// The same for any number of documents, which are the children of the root.
+[[nodiscard]] YamlTree parse_yaml_documents(std::string_view text, std::string file_name,
+                                            Severity typos = Severity::error);
 
 // Converts a node to a Value. A plain scalar is a boolean (true, false), a number (decimal, 0x1f,
-// 0o17, 1.5, 1e3) or else a string, such as `yes`, `10.0.0.1` and `5s`. An ambiguous leading zero,
-// a number out of range, .inf and .nan add an error to `diagnostics`.
-[[nodiscard]] Value yaml_value(const YamlNode& node, std::vector<Diagnostic>& diagnostics);
+// 0o17, 1.5, 1e3) or else a string, such as `yes`, `10.0.0.1`, `5s` and a number out of range.
+[[nodiscard]] Value yaml_value(const YamlNode& node);
+
+// Reports each key below `path` that has no value, unless it is a name in a list of attributes,
+// outputs, roles or users.
+void report_blank_values(const YamlNode& node, const std::string& path, Severity severity,
+                         std::vector<Diagnostic>& diagnostics);
 
 }  // namespace cierzo::manifests

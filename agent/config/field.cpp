@@ -8,6 +8,7 @@
 #include "agent/config/keys.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
+#include "manifests/scalar.hpp"
 #include "resources/common/units.hpp"
 
 namespace cierzo {
@@ -104,9 +105,8 @@ std::optional<std::uint32_t> Field::number(std::uint32_t least, std::uint32_t mo
 
 std::optional<bool> Field::boolean() const {
   constexpr const char* wanted = "true or false";
-  return parse<bool>(wanted, [&](const std::string& given, auto& value) {
-    if (given == "true" && !node_.quoted) value = true;
-    if (given == "false" && !node_.quoted) value = false;
+  return parse<bool>(wanted, [](const std::string& given, auto& value) {
+    value = manifests::parse_boolean(given);
   });
 }
 

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <sstream>
 
+#include "manifests/text_file.hpp"
 #include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
@@ -90,7 +91,7 @@ std::string read_secret_key(const std::string& path) {
            "could have read it");
   }
 
-  std::istringstream lines(text_of(file.get(), path));
+  std::istringstream lines(manifests::plain_text(text_of(file.get(), path)));
   std::string line;
   std::string key;
   while (std::getline(lines, line)) {

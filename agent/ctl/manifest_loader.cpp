@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -13,7 +14,10 @@
 #include "agent/config/config.hpp"
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "manifests/ascii.hpp"
 #include "manifests/parse.hpp"
+#include "manifests/text_file.hpp"
+#include "resources/desired/bounds.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/conflicts.hpp"
 #include "resources/schema/resource_parser.hpp"
@@ -27,13 +31,16 @@ namespace fs = std::filesystem;
 using manifests::Declaration;
 using manifests::Diagnostic;
 
+constexpr std::size_t named_bytes_max = 128 * manifests::text_max;
+
 // Expands a directory to its manifests, sorted by name. Subdirectories are ignored.
 std::vector<std::string> expand_directory(const std::string& argument, LoadedManifests& out) {
   std::error_code error;
   if (argument == "-" || !fs::is_directory(argument, error)) return {argument};
   std::vector<std::string> found;
   for (const auto& entry : fs::directory_iterator(argument, error)) {
-    const std::string extension = entry.path().extension().string();
+    const std::string extension = manifests::to_lowercase(entry.path().extension());
+    if (entry.path().filename().string().starts_with("._")) continue;  // From macOS.
     if (extension != ".pp" && extension != ".yaml" && extension != ".yml") continue;
     if (entry.is_regular_file(error)) found.push_back(entry.path().string());
   }
@@ -43,16 +50,6 @@ std::vector<std::string> expand_directory(const std::string& argument, LoadedMan
   return found;
 }
 
-// A path in a manifest is relative to the directory of the manifest.
-FileReader relative_reader(const std::string& manifest) {
-  const fs::path directory = manifest == "-" ? fs::path() : fs::path(manifest).parent_path();
-  return [directory](const std::string& path, std::string& error) -> std::optional<std::string> {
-    std::ifstream none;
-    const std::string file = (directory / path).string();  // An absolute `path` stays as it is.
-    return read_text(file == "-" ? "./-" : file, none, manifests::text_max, error);
-  };
-}
-
 // A resource with the data that the conflict checks need.
 struct Compared {
   Resource resource;
@@ -60,19 +57,23 @@ struct Compared {
   std::optional<DesiredResource> expanded{};  // None when the declaration has errors.
 };
 
-void read_declaration(const Declaration& declaration, const TypesRead& types,
-                      const FileReader& reader, LoadedManifests& out,
-                      std::vector<Compared>& compared) {
+// Returns the number of its addresses.
+std::size_t read_declaration(const Declaration& declaration, const TypesRead& types,
+                             const FileReader& reader, LoadedManifests& out,
+                             std::vector<Compared>& compared) {
   std::vector<Diagnostic> unknown;
   const Type* type = find_declared_type(declaration, types, unknown);
-  if (type == nullptr) return out.add(unknown);
+  out.add(unknown);
+  if (type == nullptr) return 0;
   ResourceRead read = read_resource(declaration, *type, reader);
   manifests::sort_and_truncate(read.diagnostics);
   out.add(read.diagnostics);
+  std::size_t addresses = 0;
+  for (const auto& [name, role] : read.draft.roles) addresses += role.slots.size();
   if (read.draft.ensure != Ensure::absent) {
     compared.push_back({std::move(read.draft), read.places});
   }
-  if (!read.resource) return;
+  if (!read.resource) return addresses;
   if (read.resource->ensure != Ensure::absent) {
     compared.back().expanded =
         make_desired(std::make_shared<const Resource>(*read.resource),
@@ -85,6 +86,7 @@ void read_declaration(const Declaration& declaration, const TypesRead& types,
     out.request.types[declaration.type] = type->files;
   }
   out.request.resources.push_back(std::move(*read.resource));
+  return addresses;
 }
 
 }  // namespace
@@ -106,8 +108,19 @@ std::vector<std::string> type_roots(const Context& context) {
   return roots;
 }
 
-std::optional<std::string> read_text(const std::string& file, std::istream& in,
-                                     std::size_t max_bytes, std::string& error) {
+FileReader relative_reader(const std::string& manifest) {
+  const fs::path directory = manifest == "-" ? fs::path() : fs::path(manifest).parent_path();
+  return [directory](const std::string& path, std::string& error) -> std::optional<std::string> {
+    std::ifstream none;
+    const char* home = path.starts_with("~/") ? std::getenv("HOME") : nullptr;
+    // An absolute `path` stays as it is.
+    const std::string file = home ? home + path.substr(1) : (directory / path).string();
+    return read_bytes(file == "-" ? "./-" : file, none, manifests::text_max, error);
+  };
+}
+
+std::optional<std::string> read_bytes(const std::string& file, std::istream& in,
+                                      std::size_t max_bytes, std::string& error) {
   std::ifstream opened;
   if (file != "-") {
     std::error_code ignored;
@@ -133,8 +146,11 @@ std::optional<std::string> read_text(const std::string& file, std::istream& in,
 std::string read_input(const Context& context, const std::string& file, std::size_t max_bytes,
                        const std::string& preface) {
   std::string error;
-  if (auto text = read_text(file, context.in, max_bytes, error)) return std::move(*text);
-  throw Refusal{exit_failed, file + ": " + preface + error};
+  const auto bytes = read_bytes(file, context.in, max_bytes, error);
+  if (!bytes) throw Refusal{exit_failed, file + ": " + preface + error};
+  auto text = manifests::decode_text(*bytes, file);
+  if (!text) throw Refusal{exit_failed, to_string(text.error())};
+  return std::move(*text);
 }
 
 std::string describe_files(const std::vector<std::string>& files) {
@@ -146,20 +162,36 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   const TypesRead types = load_types(type_roots(context));
   std::vector<Compared> compared;
   std::set<std::string> used;  // The types that the manifests use.
+  std::size_t addresses = 0, named_bytes = 0;
   for (const std::string& argument : files) {
     for (const std::string& file : expand_directory(argument, out)) {
       out.files.push_back(file);
       std::string error;
-      const auto text = read_text(file, context.in, manifests::text_max, error);
+      const auto text = read_bytes(file, context.in, manifests::text_max, error);
       if (!text) {
         out.errors.push_back(file + ": cannot be read: " + error);
         continue;
       }
       const manifests::Parsed parsed = manifests::parse(*text, file);
       out.add(parsed.diagnostics);
+      const FileReader counting_reader = [&, read = relative_reader(file)](const std::string& path,
+                                                                           std::string& why) {
+        auto bytes = named_bytes > named_bytes_max ? std::nullopt : read(path, why);
+        named_bytes += bytes ? bytes->size() : 0;
+        if (!bytes && why.empty()) why = "is not read";
+        return bytes;
+      };
       for (const Declaration& declaration : parsed.declarations) {
         used.insert(declaration.type);
-        read_declaration(declaration, types, relative_reader(file), out, compared);
+        addresses += read_declaration(declaration, types, counting_reader, out, compared);
+        if (addresses <= cluster_addresses_max && named_bytes <= named_bytes_max) continue;
+        const std::string excess = addresses > cluster_addresses_max
+                                       ? too_many_addresses()
+                                       : "the manifests name files of more than " +
+                                             format_bytes(named_bytes_max) + ", counting each use";
+        if (out.errors.empty() || !out.errors.back().ends_with(excess))
+          out.add({manifests::error_at(declaration.at, declaration.title, excess)});
+        return out;
       }
     }
   }

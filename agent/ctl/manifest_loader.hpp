@@ -41,11 +41,14 @@ struct LoadedManifests {
 // Prints the warnings to stderr. Throws Refusal if there are errors.
 void require_valid(Context& context, const LoadedManifests& declared);
 
+// Reads the files that a manifest or a recipe names, from its directory. A path can begin with ~/.
+[[nodiscard]] FileReader relative_reader(const std::string& manifest);
+
 // Returns the content of a file of at most `max_bytes` bytes. "-" reads from `in`. After a failure
 // it returns nothing and sets `error`.
-[[nodiscard]] std::optional<std::string> read_text(const std::string& file, std::istream& in,
-                                                   std::size_t max_bytes, std::string& error);
-// The same, but throws Refusal: "FILE: ", `preface` and the error.
+[[nodiscard]] std::optional<std::string> read_bytes(const std::string& file, std::istream& in,
+                                                    std::size_t max_bytes, std::string& error);
+// The same through decode_text(). It throws Refusal: "FILE: ", `preface` and the error.
 [[nodiscard]] std::string read_input(const Context& context, const std::string& file,
                                      std::size_t max_bytes, const std::string& preface = {});
 

@@ -14,6 +14,7 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
+#include "manifests/text_file.hpp"
 #include "manifests/utf8.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/text.hpp"
@@ -295,6 +296,8 @@ std::string to_yaml(const pb::Message& message) {
 
 std::optional<JsonError> parse_json(std::string_view json, pb::Message& message,
                                     UnknownFields unknown) {
+  if (json.starts_with(manifests::byte_order_mark))
+    json.remove_prefix(manifests::byte_order_mark.size());
   // Parsed, `{},{},{}` takes a hundred times its size. Characters inside strings count too, which
   // is harmless: the long strings are files in Base64, which has none of these characters.
   const auto parts = std::count_if(json.begin(), json.end(),

@@ -265,7 +265,9 @@ void check(const Scalar& scalar, std::string_view text, std::size_t offset, Read
     reader.model.report(
         error_at(reader.source.at(offset), quoted_text(text, reader), scalar.error));
   }
-  reader.model.push(Value{scalar.value.data, reader.source.at(offset)});
+  const bool is_word = scalar.value.is_null() || scalar.value.get<std::string>();
+  reader.model.push(
+      Value{scalar.value.data, reader.source.at(offset), std::string(is_word ? "" : text)});
 }
 
 void on_slash_comment(std::string_view, std::size_t offset, Reader& reader) {

@@ -6,13 +6,16 @@
 #include <string>
 #include <string_view>
 
+#include "manifests/scalar.hpp"
 #include "resources/common/ids.hpp"
 
 namespace cierzo {
 
 // True for the word that disables a setting. Puppet's Hiera, Ansible and other tools of YAML 1.1
 // rewrite an unquoted `off` as `false`, so that counts too.
-[[nodiscard]] inline bool is_off(std::string_view text) { return text == "off" || text == "false"; }
+[[nodiscard]] inline bool is_off(std::string_view text) {
+  return manifests::parse_boolean(text) == false;
+}
 
 // Parses "500ms", "1.5h" or "0", with the units us, ms, s, m, h, d and w. Returns none for any
 // other number without a unit, and for more than 100 years.

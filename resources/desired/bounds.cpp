@@ -13,8 +13,13 @@
 
 namespace cierzo {
 
+std::string too_many_addresses() {
+  return "a cluster has at most " + std::to_string(cluster_addresses_max) +
+         " addresses; use shorter ranges";
+}
+
 std::string find_too_many_addresses(const std::vector<const Resource*>& resources) {
-  constexpr std::size_t cluster_addresses_max = 10'000, lab_addresses_max = 65'536;
+  constexpr std::size_t lab_addresses_max = 65'536;
   std::size_t addresses = 0, lab_addresses = 0;
   for (const Resource* resource : resources) {
     for (const auto& [name, role] : resource->roles) addresses += role.slots.size();

@@ -8,6 +8,10 @@
 
 namespace cierzo {
 
+inline constexpr std::size_t cluster_addresses_max = 10'000;
+// The error for manifests that exceed it, which are not read to their end.
+[[nodiscard]] std::string too_many_addresses();
+
 // Returns an error if these resources have more addresses than a cluster may have, or else an empty
 // string.
 [[nodiscard]] std::string find_too_many_addresses(const std::vector<const Resource*>& resources);

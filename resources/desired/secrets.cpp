@@ -1,6 +1,7 @@
 #include "resources/desired/secrets.hpp"
 
 #include <map>
+#include "manifests/text_file.hpp"
 #include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
@@ -75,6 +76,17 @@ void fill_secrets(Resource& declared, const Type& type, const Resource* before,
 Resource hide_secrets(Resource resource) {
   for (const auto& [key, secret] : secret_texts(resource)) secret.replace(hidden_text(secret));
   return resource;
+}
+
+void keep_stored_line_ends(Resource& declared, Resource stored) {
+  const auto known = secret_texts(stored);
+  for (const auto& [key, secret] : secret_texts(declared)) {
+    const std::string& text = secret.text.reveal();
+    const auto found = known.find(key);
+    if (found == known.end() || !(secret.is_template || text.contains("-----BEGIN "))) continue;
+    const std::string& before = found->second.text.reveal();
+    if (manifests::plain_text(before) == text) secret.replace(before);
+  }
 }
 
 std::vector<std::string> restore_hidden_secrets(Resource& declared, const Resource* before) {

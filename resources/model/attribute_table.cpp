@@ -108,7 +108,10 @@ ValueError parse_vm_mem(VmSettings& to, const std::string& text) {
   const auto kib = parse_memory_kib(text);
   if (!kib)
     return "must be a size with the unit K, M, G or T (powers of 1024), such as 512M or 1.5G";
-  if (*kib < 16 * 1024) return "must be at least 16 MiB; a number without a unit means KiB";
+  // The thesis has KiB without a unit. A number too small for that is meant as MiB or GiB.
+  if (const ValueError error = *kib < 128 * 1024 ? check_memory_unit(text) : ValueError{})
+    return *error + " (without one it is KiB, too little to boot a guest)";
+  if (*kib < 16 * 1024) return "must be at least 16 MiB";
   to.memory_kib = *kib;
   return {};
 }
@@ -132,7 +135,7 @@ ValueError parse_machine_version(VmSettings& to, const std::string& text) {
   const bool is_version = text.size() <= 8 && manifests::consists_of(text, "0123456789.") &&
                           std::ranges::count(text, '.') == 1 && text.front() != '.' &&
                           text.back() != '.';
-  if (!text.empty() && !is_version) return "must be a version of QEMU in quotes, such as '10.0'";
+  if (!text.empty() && !is_version) return "must be a version of QEMU, such as 10.0";
   to.machine_version = text;
   return {};
 }
@@ -377,7 +380,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .reserved = true, .token_may_set = true},
       {.name = "name", .summary = "Resource name, unique in the cluster",
        .default_note = "the title",
-       .resource = {.parse = parse_resource_name}, .reserved = true, .token_may_set = true},
+       .resource = {.parse = parse_resource_name}, .reserved = true, .token_may_set = true,
+       .is_text = true},
       {.name = "vm_mem", .summary = "Memory: `512M`, `1.5 GiB`, or in a manifest a number of KiB",
        .vm = {[](const VmSettings& vm) { return print_memory(vm.memory_kib); }, parse_vm_mem,
               copy_of(&VmSettings::memory_kib)},
@@ -392,7 +396,7 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "vm_ncpu_max", .summary = "`vm_ncpu` can rise up to this without a restart",
        .vm = {print_vcpus_max, parse_vcpus_max, copy_of(&VmSettings::vcpus_max)},
        .if_empty = "off", .restart_key = "vcpus_max", .token_may_set = true},
-      {.name = "vm_domain", .summary = "Absolute path of a domain XML template",
+      {.name = "vm_domain", .summary = "Path of a domain XML template",
        .vm = any_text([](auto& vm) -> auto& { return vm.domain_template; }),
        .reserved = true, .shown_as = ShownAs::changed, .if_empty = "built-in",
        .restart_key = "template", .token_may_set = true},
@@ -410,7 +414,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "starting_mac_address", .summary = "MAC address of the first VM",
        .default_note = "from the IP address",
        .resource = {[](const Resource& resource) { return resource.first_mac; }, parse_first_mac},
-       .reserved = true, .if_empty = "derived"},
+       .reserved = true, .if_empty = "derived",
+       .is_text = true},
       {.name = "guest_setup", .summary = "`agent`, `cloud-init` or `image`",
        .vm = choice_of(&VmSettings::network, {{"agent", NetworkBy::agent},
                                               {"cloud-init", NetworkBy::cloud_init},
@@ -421,10 +426,14 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "ssh_authorized_keys", .summary = "Public keys for cloud-init",
        .vm = any_list([](auto& vm) -> auto& { return vm.cloud_init.ssh_keys; }),
        .shown_as = ShownAs::changed, .token_may_set = true},
-      {.name = "vm_user", .summary = "Ignored", .reserved = true, .token_may_set = true},
-      {.name = "pm_user", .summary = "Ignored", .reserved = true, .token_may_set = true},
-      {.name = "pm_password", .summary = "Ignored", .reserved = true, .token_may_set = true},
-      {.name = "root_password", .summary = "Ignored", .reserved = true, .token_may_set = true},
+      {.name = "vm_user", .summary = "Ignored", .reserved = true, .token_may_set = true,
+       .is_text = true},
+      {.name = "pm_user", .summary = "Ignored", .reserved = true, .token_may_set = true,
+       .is_text = true},
+      {.name = "pm_password", .summary = "Ignored", .reserved = true, .token_may_set = true,
+       .is_text = true},
+      {.name = "root_password", .summary = "Ignored", .reserved = true, .token_may_set = true,
+       .is_text = true},
       {.name = "update", .summary = "`rolling` or `manual`",
        .resource = choice_of(&Resource::update, {{"rolling", Update::rolling},
                                                  {"manual", Update::manual}}),
@@ -453,7 +462,8 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .shown_as = ShownAs::list, .if_empty = "none", .restart_key = "volumes",
        .token_may_set = true},
       {.name = "storage_class", .summary = "Storage class of the root disk and the volumes",
-       .vm = name_of_class(), .restart_key = "storage_class", .token_may_set = true},
+       .vm = name_of_class(), .restart_key = "storage_class", .token_may_set = true,
+       .is_text = true},
       {.name = "backup", .summary = "Backup policy: `{repo: REPOSITORY, every: 1h}`",
        .resource = {print_backup},
        .if_empty = "off"},
@@ -463,11 +473,13 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
       {.name = "imported_from", .summary = "libvirt VM (UUID) or OVA that `apply` copies",
        .resource = {[](const Resource& resource) { return resource.imported_from; },
                     parse_imported_from},
-       .if_empty = "none"},
+       .if_empty = "none",
+       .is_text = true},
       {.name = "renamed_from", .summary = "Previous name of the resource, whose VMs it keeps",
        .resource = {[](const Resource& resource) { return resource.renamed_from.value; },
                     parse_renamed_from},
-       .if_empty = "none", .token_may_set = true},
+       .if_empty = "none", .token_may_set = true,
+       .is_text = true},
       {.name = "hang_timeout", .summary = "Time until a hung guest is reset, or `off`",
        .vm = timeout_of(&GuestTimeouts::hang, true), .token_may_set = true},
       {.name = "boot_timeout", .summary = "Time that a guest gets to boot",
@@ -534,12 +546,14 @@ const std::vector<BuiltInAttribute>& built_in_attributes() {
        .default_note = "the template's, else `common`",
        .vm = {[](const VmSettings& vm) { return vm.cpu_model; }, parse_cpu_model,
               copy_of(&VmSettings::cpu_model)},
-       .if_empty = "default", .restart_key = "cpu_model", .token_may_set = true},
+       .if_empty = "default", .restart_key = "cpu_model", .token_may_set = true,
+       .is_text = true},
       {.name = "machine_version", .summary = "Version of the machine type, such as `'10.0'`",
        .default_note = "the template's, else pinned at creation",
        .vm = {[](const VmSettings& vm) { return vm.machine_version; }, parse_machine_version,
               copy_of(&VmSettings::machine_version)},
-       .if_empty = "default", .restart_key = "machine_version", .token_may_set = true},
+       .if_empty = "default", .restart_key = "machine_version", .token_may_set = true,
+       .is_text = true},
       {.name = "tpm", .summary = "`true` adds an emulated TPM 2.0",
        .vm = choice_of(&VmSettings::tpm, {{"false", false}, {"true", true}}),
        .restart_key = "tpm", .token_may_set = true},

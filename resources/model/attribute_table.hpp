@@ -59,6 +59,8 @@ struct BuiltInAttribute {
   // A token that is limited to its resources may change it. Leave this false if the attribute acts
   // with the cluster's credentials, or restrains the resource for the sake of others.
   bool token_may_set = false;
+  // The value is a name or a version, which stays as it was typed even if it looks like a number.
+  bool is_text = false;
 
   [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }
   // These three functions use whichever of `vm` and `resource` is set.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "manifests/text_file.hpp"
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -53,9 +54,9 @@ class RecipeReader {
                     "must be the name of an image; add a file or URL with: agentctl image import");
     }
     for (const YamlEntry& entry : root.entries) {
-      if (entry.key == "ip") recipe.ip = yaml_value(entry.value, fields_.diagnostics);
+      if (entry.key == "ip") recipe.ip = yaml_value(entry.value);
       if (std::ranges::count(build_vm_keys, entry.key) == 0) continue;
-      recipe.vm.push_back({entry.key, yaml_value(entry.value, fields_.diagnostics), entry.at});
+      recipe.vm.push_back({entry.key, yaml_value(entry.value), entry.at});
     }
     const YamlNode* steps = root.find("steps");
     if (!steps || steps->children.empty()) {
@@ -103,7 +104,9 @@ class RecipeReader {
     }
     const std::vector<RecipeFile> files = read_files(node, "script");
     if (files.empty()) return;
-    step.script = files.front().content;
+    auto text = manifests::decode_text(files.front().content, node.find("script")->text);
+    if (!text) return fields_.diagnostics.push_back(std::move(text.error()));
+    step.script = std::move(*text);
     step.label = "script " + node.find("script")->text;
     if (step.script.empty())
       fields_.error(node.find("script")->at, "steps.script", "must be a file that is not empty");

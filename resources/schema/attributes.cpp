@@ -5,7 +5,8 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
-#include "manifests/source.hpp"
+#include "manifests/scalar.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/schema/type_fields.hpp"
 
@@ -30,7 +31,7 @@ std::string describe_valid_values(const AttributeType& attribute) {
     case AttributeKind::strings:
       return "a list of strings";
     case AttributeKind::file:
-      return "the absolute path of a text file";
+      return "the path of a text file";
     case AttributeKind::users:
       return "{NAME: SSH_KEYS} or {NAME: {ssh_keys: SSH_KEYS, uid: NUMBER}}";
     case AttributeKind::share:
@@ -40,8 +41,18 @@ std::string describe_valid_values(const AttributeType& attribute) {
 }
 
 std::optional<std::string> scalar_text(const Value& value) {
-  if (value.is_null() || value.is_collection()) return std::nullopt;
+  return value.typed.empty() ? canonical_text(value) : value.typed;
+}
+
+std::optional<std::string> canonical_text(const Value& value) {
+  if (value.is_null() || value.is_collection() || value.is_ambiguous_number()) return std::nullopt;
   return to_line(value, {"", "", manifests::verbatim, manifests::verbatim});
+}
+
+std::optional<std::string> boolean_text(const Value& value) {
+  const auto text = scalar_text(value);
+  const auto flag = text.and_then(manifests::parse_boolean);
+  return !flag ? text : *flag ? "true" : "false";
 }
 
 std::optional<std::string> attribute_text(const Value& value, const AttributeType& attribute) {
@@ -58,7 +69,9 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
     }
     return text;
   }
-  const auto text = scalar_text(value);
+  const auto text = kind == AttributeKind::boolean   ? boolean_text(value)
+                    : kind == AttributeKind::integer ? canonical_text(value)
+                                                     : scalar_text(value);
   if (!text) return std::nullopt;
   if (kind == AttributeKind::boolean && *text != "true" && *text != "false") return std::nullopt;
   if (kind == AttributeKind::integer) {
@@ -109,11 +122,17 @@ std::optional<std::string> FieldReport::read_text(const std::string& file, const
                                                   const FileReader& read_file,
                                                   const std::string& hint) const {
   std::string reason;
-  auto text = read_file(file, reason);
-  if (!text) error(at, file + ": " + reason);
-  const auto defect = text ? manifests::Source(*text, file).defect() : std::nullopt;
-  if (!defect) return text;
-  error(defect->at, defect->what + ": " + defect->expected + hint);
+  const auto bytes = read_file(file, reason);
+  if (!bytes) {
+    const std::size_t dot = file.rfind('.');
+    const bool is_path = file.starts_with('/') || file.starts_with("./") ||
+                         file.starts_with("~/") || (dot != file.npos && file.size() - dot <= 5);
+    error(at, (is_path ? file : "must be the path of a file") + ": " + reason);
+    return std::nullopt;
+  }
+  auto text = manifests::decode_text(*bytes, file);
+  if (text) return std::move(*text);
+  error(text.error().at, text.error().what + ": " + text.error().expected + hint);
   return std::nullopt;
 }
 

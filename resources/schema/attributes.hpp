@@ -13,8 +13,12 @@ namespace cierzo {
 // Describes the valid values for a message: "a string", "an integer from 1 to 65535".
 [[nodiscard]] std::string describe_valid_values(const AttributeType& attribute);
 
-// Converts a scalar to text. Returns none for arrays, hashes and undef.
+// Returns a scalar as it was typed, and none for arrays, hashes and undef.
 [[nodiscard]] std::optional<std::string> scalar_text(const manifests::Value& value);
+// The same for a setting that can be a number: 0x10 is "16", and an ambiguous number is none.
+[[nodiscard]] std::optional<std::string> canonical_text(const manifests::Value& value);
+// The same for a boolean setting: yes is "true".
+[[nodiscard]] std::optional<std::string> boolean_text(const manifests::Value& value);
 
 // Converts a value to the attribute's text, with one line per list element. Returns none if the
 // kind or range is wrong. As in Puppet, a quoted "80" counts as a number.
@@ -63,7 +67,8 @@ class FieldReport {
   // Reports each key that is not among `known`.
   void check_keys(const manifests::Hash& hash, const std::vector<std::string>& known) const;
   // Reads a text file that is named at `at`, or reports why it cannot. `hint` follows the error for
-  // a file that is no text.
+  // a file that is no text. A value that does not look like a path is not quoted: it may be a
+  // secret.
   [[nodiscard]] std::optional<std::string> read_text(const std::string& file,
                                                      const manifests::Position& at,
                                                      const FileReader& read_file,

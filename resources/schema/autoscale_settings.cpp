@@ -75,7 +75,7 @@ class AutoscaleReader : FieldReport {
   // These functions return `otherwise` if the value is missing or invalid.
   int whole(const Value* value, const std::string& key, int otherwise) {
     if (!value) return otherwise;
-    const auto number = parse_small_number(scalar_text(*value).value_or(""));
+    const auto number = parse_small_number(canonical_text(*value).value_or(""));
     if (!number) reject(*value, key, "must be a number of instances");
     return number.value_or(otherwise);
   }
@@ -83,7 +83,7 @@ class AutoscaleReader : FieldReport {
   double amount(const std::string& key, double otherwise) {
     const Value* value = find(key);
     if (!value) return otherwise;
-    std::string text = scalar_text(*value).value_or("");
+    std::string text = canonical_text(*value).value_or("");
     const auto& attributes = context_.resource.attributes;
     if (const auto named = attributes.find(text); named != attributes.end()) text = named->second;
     if (key == "target" && policy_.metric.name == cpu_metric && text.ends_with('%'))

@@ -28,6 +28,9 @@ using manifests::Hash;
 using manifests::Position;
 using manifests::Value;
 
+// Some checks compare every role with every other.
+constexpr std::size_t inline_roles_max = 1000;
+
 // How a field of an inline role is converted. `kept` fields stay in the declaration and are parsed
 // as for every other type (role_addresses.hpp).
 enum class FieldKind { kept, command, list, word, edges, outputs };
@@ -94,6 +97,13 @@ class InlineRoleReader {
         continue;
       }
       if (!manifests::is_attribute_name(entry.key)) continue;  // Already reported.
+      if (names_.size() == inline_roles_max) {
+        error(entry.at, prefix_ + entry.key,
+              fmt::format("a resource has at most {} roles; split it", inline_roles_max));
+        extracted.declaration.attributes.clear();
+        extracted.declaration.complete = false;
+        return {type_, std::move(extracted.declaration), std::move(diagnostics_)};
+      }
       extracted.declaration.attributes.push_back(read_role(entry));
     }
     if (yaml_.empty() && declaration_.complete) {
@@ -266,12 +276,14 @@ class InlineRoleReader {
 
   static Array list(const Value& value) {
     Array names = as_list(value);
-    for (Value& name : names) name.data = scalar_text(name).value_or("");
+    for (Value& name : names) name = {scalar_text(name).value_or("")};
     return names;
   }
 
   Entry scalar(const Entry& field, const std::string& where) {
-    const auto text = scalar_text(field.value);
+    const bool is_flag =
+        field.key == "allow_partial" || field.key == "warm_start" || field.key == "secret";
+    const auto text = is_flag ? boolean_text(field.value) : canonical_text(field.value);
     if (!text) error(field.value.at, where, "must be a single value, got " + shown(field.value));
     return make_entry(field.key, text.value_or(""));
   }

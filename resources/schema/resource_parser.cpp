@@ -9,6 +9,7 @@
 #include "manifests/join.hpp"
 #include "resources/common/certificates.hpp"
 #include "resources/common/units.hpp"
+#include "resources/desired/bounds.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/identity.hpp"
@@ -75,6 +76,9 @@ class ResourceReader {
       // After a syntax error, undef can be the placeholder for a value that is already reported.
       if (!declaration_.complete && holds_undef(entry.value)) continue;
       read_entry(entry);
+      if (address_count_ <= cluster_addresses_max) continue;
+      error(entry.at, entry.key, too_many_addresses());
+      return {{}, std::move(diagnostics_), std::move(resource_), {}, {}};
     }
     check_name();
     const Value* ensure = manifests::find(declaration_.attributes, "ensure");
@@ -141,6 +145,7 @@ class ResourceReader {
     if (const RoleType* role = type_.role(role_name)) {
       RoleValues values = read_role_values(entry.value, *role, read_file_, field(entry.key));
       role_at_[role_name] = entry.at;
+      address_count_ += values.slots.size();
       locate({}, entry, 1);
       resource_.roles[role_name] = {.slots = std::move(values.slots),
                                     .count = values.count,
@@ -226,7 +231,10 @@ class ResourceReader {
       backup_ = &entry;
       return;
     }
-    auto text = scalar_text(entry.value);
+    const BuiltInAttribute& row = *find_built_in(key);
+    auto text = row.is_text                                    ? scalar_text(entry.value)
+                : std::ranges::contains(row.choices(), "true") ? boolean_text(entry.value)
+                                                               : canonical_text(entry.value);
     if (key == "allowed_addresses" || key == "cdrom") {
       text = manifests::join(as_list(entry.value), "\n", [](const Value& element) {
         return scalar_text(element).value_or("?");
@@ -240,10 +248,12 @@ class ResourceReader {
       }
       return;
     }
-    if (!text) return reject(entry, "must be a string");
+    if (!text)
+      return reject(entry,
+                    entry.value.is_ambiguous_number() ? "must be a number" : "must be a string");
     if (key == "vm_domain") return read_template(entry, *text);
     if (!check_choice(entry, *text)) return;
-    if (const ValueError expected = find_built_in(key)->parse(resource_, *text)) {
+    if (const ValueError expected = row.parse(resource_, *text)) {
       return reject(entry, *expected);
     }
     if (key == "guest_setup") network_ = &entry;
@@ -303,7 +313,7 @@ class ResourceReader {
       return error(entry.value.at, "pool", "must not be empty; omit it to allow all hosts");
     }
     for (const Value& element : as_list(entry.value)) {
-      const auto* text = element.get<std::string>();
+      const auto text = scalar_text(element);
       if (!text || text->empty()) {
         field("pool").reject(element, "must be names or addresses of hosts");
       } else if (text->find_first_of(", \t\n*/") != std::string::npos) {
@@ -320,12 +330,8 @@ class ResourceReader {
   void read_template(const Entry& entry, const std::string& value) {
     const bool is_xml = !value.starts_with('/') && value.contains('<');
     const std::string path = is_xml ? "vm_domain" : value;
-    if (!is_xml && !path.starts_with('/')) {
-      return reject(entry, "must be the absolute path of a file");
-    }
-    std::string reason;
-    const auto text = is_xml ? value : read_file_(path, reason);
-    if (!text) return error(entry.value.at, "vm_domain", path + ": " + reason);
+    const auto text = is_xml ? value : field(entry.key).read_text(path, entry.value.at, read_file_);
+    if (!text) return;
     const auto errors = template_errors(*text, path, prefix_ + "vm_domain");
     diagnostics_.insert(diagnostics_.end(), errors.begin(), errors.end());
     resource_.domain_template = *text;
@@ -348,7 +354,7 @@ class ResourceReader {
       ResourceReader& own =
           readers.emplace(role, ResourceReader(declaration_, type_, read_file_)).first->second;
       own.prefix_ = prefix_ + role.value + ".";
-      own.resource_ = resource_;
+      static_cast<VmSettings&>(own.resource_) = resource_;
       own.channel_ = channel_;
       for (const Entry& entry : entries) own.read_built_in(entry);
       for (const auto& [key, at] : own.setting_at_) setting_at_[role.value + "." + key] = at;
@@ -605,6 +611,7 @@ class ResourceReader {
   Resource resource_;
   std::vector<Diagnostic> diagnostics_;
   std::map<RoleName, Position> role_at_;
+  std::size_t address_count_ = 0;
   Places places_;
   std::map<std::string, Position> setting_at_;  // By the keys of Places::settings.
   const std::set<RoleName>* layout_ = nullptr;

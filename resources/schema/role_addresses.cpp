@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "manifests/ascii.hpp"
+#include "manifests/lookalikes.hpp"
 #include "manifests/source.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/common/ip_address.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
@@ -45,6 +47,12 @@ bool is_image(const std::string& text) {
   return !text.empty() && text != "." && text != ".." && !text.contains('/');
 }
 
+// A relative path must not look like an address, a network or the name of an image.
+bool names_list_file(const std::string& text) {
+  return text.starts_with('/') || manifests::has_ending(text, ".txt") ||
+         (text.contains('/') && !text.contains(':') && !manifests::is_digit(text.front()));
+}
+
 class Reader : FieldReport {
  public:
   Reader(const RoleType& role, const FileReader& read_file, const FieldReport& report)
@@ -54,7 +62,9 @@ class Reader : FieldReport {
     if (const auto* hash = value.get<Hash>()) return read_hash(*hash, value.at);
     const Array parts = value.get<Array>() ? *value.get<Array>() : Array{};
     if (!parts.empty() && parts[0].is_collection()) {
-      for (const Value& part : parts) read(part);
+      for (const Value& part : parts) {
+        if (!is_full_) read(part);
+      }
     } else if (parts.size() == 2 && parts[0].get<std::string>() && parts[1].get<std::string>()) {
       read_pair({*parts[0].get<std::string>(), parts[0].at},
                 {*parts[1].get<std::string>(), parts[1].at});
@@ -78,7 +88,7 @@ class Reader : FieldReport {
   void read_pair(const Word& ip, const Word& image) {
     if (const Value dhcp = expand_short_form({"ip", {ip.text, ip.at}, ip.at}); !dhcp.is_null())
       return add_with_interfaces(dhcp, 1, {image}, image.at);
-    if (!ip.text.starts_with('/')) return add(addresses_of({ip}), {image}, image.at);
+    if (!names_list_file(ip.text)) return add(addresses_of({ip}), {image}, image.at);
     const std::vector<Word> addresses = addresses_of(lines_of(ip));
     add(addresses, lines_of(image), image.at);
   }
@@ -244,10 +254,10 @@ class Reader : FieldReport {
   // Reads one string. With `several`, it also accepts a list or a file with one entry per line.
   std::vector<Word> words_of(const Value& value, bool several) {
     const auto* path = value.get<std::string>();
-    if (several && path && path->starts_with('/')) return lines_of({*path, value.at});
+    if (several && path && names_list_file(*path)) return lines_of({*path, value.at});
     std::vector<Word> words;
     for (const Value& element : several ? as_list(value) : Array{value}) {
-      if (const auto* text = element.get<std::string>()) {
+      if (const auto text = scalar_text(element)) {
         words.push_back({*text, element.at});
       } else {
         reject(element, "must be a string");
@@ -302,17 +312,15 @@ class Reader : FieldReport {
 
   std::vector<Word> lines_of(const Word& path) {
     std::vector<Word> lines;
-    if (!path.text.starts_with('/')) {
-      error(path.at, "must be the absolute path of a file, got '" + path.text + "'");
-      return lines;
-    }
     const auto text = read_text(path.text, path.at, read_file_, ", with one entry per line");
     if (!text) return lines;
     const manifests::Source source(*text, path.text);
     const std::string_view all = source.text();
     for (std::size_t begin = 0, end = 0; begin < all.size(); begin = end + 1) {
       end = std::min(all.find('\n', begin), all.size());
-      const std::string_view line = trimmed(all.substr(begin, end - begin), " \t\r");
+      const std::string_view whole = all.substr(begin, end - begin);
+      const std::string_view line =
+          trimmed(whole.substr(0, std::min(whole.find(" #"), whole.find("\t#"))));
       if (line.empty() || line.front() == '#') continue;
       lines.push_back({std::string(line), source.at(all.find(line, begin))});
     }
@@ -354,6 +362,9 @@ class Reader : FieldReport {
       if (image.text.size() > image_path_bytes_max) {
         error(image.at, "the path of an image must have at most " +
                             std::to_string(image_path_bytes_max) + " bytes");
+      } else if (const std::string lookalike = manifests::describe_lookalike_in(image.text);
+                 !lookalike.empty() && image.at.is_in_text()) {
+        error(image.at, lookalike + " in the image " + shown(image) + "; retype it");
       } else if (!is_image(image.text)) {
         error(
             image.at,
@@ -381,12 +392,14 @@ class Reader : FieldReport {
     if (values.slots.size() > addresses_max) {
       error(images_at, fmt::format("has more than {} addresses", addresses_max));
       values.slots.resize(addresses_max);
+      is_full_ = true;
     }
   }
 
   const RoleType& role_;
   const FileReader& read_file_;
   Position count_at_;
+  bool is_full_ = false;      // The role has too many addresses, so the rest is not read.
   std::string duplicate_at_;  // Where the last duplicate address was reported.
   std::map<std::string, Position> name_places_;
 };

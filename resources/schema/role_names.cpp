@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/ascii.hpp"
+#include "manifests/value.hpp"
 
 namespace cierzo {
 
@@ -24,7 +25,7 @@ std::optional<std::string> role_name_error(std::string_view name) {
   if (name == "load_balancer") return std::nullopt;  // AppScale's own name for one of its roles.
   if (!manifests::consists_of(name, "abcdefghijklmnopqrstuvwxyz0123456789") ||
       !manifests::is_lower(name.front()))
-    return "a role's name must consist of lowercase letters and digits, and begin with a letter";
+    return std::string(manifests::role_name_rule);
   if (std::ranges::count(reserved_words(), name) > 0)
     return "is reserved for an attribute; choose another name for the role";
   return std::nullopt;

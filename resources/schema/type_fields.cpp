@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manifests/number.hpp"
+#include "manifests/scalar.hpp"
 #include "resources/common/units.hpp"
 
 namespace cierzo {
@@ -51,11 +52,12 @@ const std::vector<YamlEntry>& TypeFields::entries(const YamlNode& node, const st
 
 bool TypeFields::boolean(const YamlNode& node, const std::string& where, const std::string& key) {
   const YamlNode* found = node.find(key);
-  if (!found || found->text == "false") return false;
-  if (found->text != "true")
+  if (!found) return false;
+  const auto flag = manifests::parse_boolean(found->text);
+  if (!flag)
     error(found->at, where.empty() ? key : where + "." + key,
           "must be true or false, got '" + found->text + "'");
-  return true;
+  return flag.value_or(true);
 }
 
 void TypeFields::duration(const YamlNode& node, const std::string& where, const std::string& key,

@@ -2,15 +2,34 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <set>
 
+#include "manifests/text_file.hpp"
 #include "resources/schema/type_parser.hpp"
 
 namespace cierzo {
 namespace fs = std::filesystem;
+
+namespace {
+
+TypeRead read_type_with_text_scripts(const std::map<std::string, std::string>& files,
+                                     const std::string& directory) {
+  TypeRead read = read_type(files, directory, manifests::Severity::error);
+  for (const auto& [name, content] : files) {
+    const auto text = manifests::decode_text(content, directory + "/" + name);
+    const auto names_it = [&](const auto& other) { return other.second.contains(name); };
+    if (text || name == "type.yaml" || std::ranges::none_of(files, names_it)) continue;
+    read.diagnostics.push_back(text.error());
+    read.type.reset();
+  }
+  return read;
+}
+
+}  // namespace
 
 std::map<std::string, std::string> read_type_directory(const std::string& directory,
                                                        std::string& error) {
@@ -29,11 +48,13 @@ std::map<std::string, std::string> read_type_directory(const std::string& direct
       return {};
     }
     std::ifstream file(entries->path(), std::ios::binary);
-    files[name] = std::string(std::istreambuf_iterator<char>(file), {});
+    const std::string content(std::istreambuf_iterator<char>(file), {});
     if (!file) {
       error = entries->path().string() + ": cannot be read";
       return {};
     }
+    // A file that is no text may be a picture. It is an error only if another file names it.
+    files[name] = manifests::decode_text(content, name).value_or(content);
   }
   if (failed) {
     error = directory + ": " + failed.message();
@@ -60,7 +81,7 @@ TypesRead load_types(const std::vector<std::string>& roots) {
       std::string error;
       const auto files = read_type_directory(directory, error);
       TypeRead type_read =
-          error.empty() ? read_type(files, directory)
+          error.empty() ? read_type_with_text_scripts(files, directory)
                         : TypeRead{{}, {}, {manifests::error_at({directory, 0, 0}, "type", error)}};
       read.diagnostics.insert(read.diagnostics.end(), type_read.diagnostics.begin(),
                               type_read.diagnostics.end());

@@ -52,7 +52,7 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
   const auto bound = [&](const char* key, std::optional<std::int64_t>& value) {
     const YamlNode* found = node.find(key);
     if (!found) return;
-    const auto read = manifests::yaml_value(*found, fields.diagnostics);
+    const auto read = manifests::yaml_value(*found);
     const auto* number = read.get<std::int64_t>();
     if (!number || attribute.kind != AttributeKind::integer) {
       fields.error(found->at, where + "." + key,
@@ -106,7 +106,7 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
     }
     read_range(entry.value, at, attribute, fields);
     if (const YamlNode* fallback = entry.value.find("default")) {
-      const auto value = manifests::yaml_value(*fallback, fields.diagnostics);
+      const auto value = manifests::yaml_value(*fallback);
       attribute.fallback = attribute_text(value, attribute);
       if (!attribute.fallback) {
         fields.error(fallback->at, at + ".default", "must be " + describe_valid_values(attribute));
@@ -192,8 +192,7 @@ void read_script(const YamlNode& parent, const std::string& path, const std::str
 // Returns false if the node is no check from the host.
 bool read_check_from_host(const YamlNode* node, RoleType& role, TypeFields& fields) {
   if (!node) return false;
-  std::vector<manifests::Diagnostic> ignored;  // An invalid number is reported as a wrong value.
-  const manifests::Value value = manifests::yaml_value(*node, ignored);
+  const manifests::Value value = manifests::yaml_value(*node);
   if (!is_host_check(value)) return false;
   role.check =
       read_host_check(value, {"roles." + role.name.value + ".health_check", fields.diagnostics});
@@ -301,8 +300,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   // The defaults can name attributes, so they are checked with each manifest that uses them.
   if (const YamlNode* defaults = node.find("autoscale")) {
     for (const YamlEntry& setting : fields.entries(*defaults, where + ".autoscale")) {
-      role.autoscale.push_back(
-          {setting.key, manifests::yaml_value(setting.value, fields.diagnostics), setting.at});
+      role.autoscale.push_back({setting.key, manifests::yaml_value(setting.value), setting.at});
     }
   }
   role.stateful = fields.boolean(node, where, "stateful");
@@ -451,7 +449,8 @@ void reject_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) 
 
 }  // namespace
 
-TypeRead read_type(const std::map<std::string, std::string>& files, const std::string& origin) {
+TypeRead read_type(const std::map<std::string, std::string>& files, const std::string& origin,
+                   manifests::Severity typos) {
   TypeRead read;
   const std::string file_name = origin + "/type.yaml";
   const auto text = files.find("type.yaml");
@@ -459,9 +458,8 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
     read.diagnostics.push_back(manifests::error_at({file_name, 0, 0}, "type.yaml", "required"));
     return read;
   }
-  // The catalog may hold a type whose last line lacks its colon, and that type must stay readable.
-  manifests::YamlTree tree =
-      manifests::parse_yaml_tree(text->second, file_name, manifests::Severity::warning);
+  manifests::YamlTree tree = manifests::parse_yaml_tree(text->second, file_name, typos);
+  manifests::report_blank_values(tree.root, "", typos, tree.diagnostics);
   TypeFields fields(files, std::move(tree.diagnostics));
   const YamlNode& root = tree.root;
   Type type;

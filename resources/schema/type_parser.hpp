@@ -17,8 +17,10 @@ struct TypeRead {
 };
 
 // Parses and validates a type, and reports all errors at once. `origin` is its directory, for
-// messages.
+// messages. The catalog may hold a type with a typo such as a key without a value, and that must
+// stay readable.
 [[nodiscard]] TypeRead read_type(const std::map<std::string, std::string>& files,
-                                 const std::string& origin);
+                                 const std::string& origin,
+                                 manifests::Severity typos = manifests::Severity::warning);
 
 }  // namespace cierzo

@@ -9,6 +9,7 @@
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/number.hpp"
+#include "manifests/scalar.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/text.hpp"
 #include "resources/common/units.hpp"
@@ -113,8 +114,9 @@ Volume read_volume(const manifests::Entry& entry, const FieldReport& report) {
   if (!read("size", parse_size)) report.error(entry.at, "size", "required");
   read("mount", [&](const std::string& text) { return parse_mount_point(text, volume.mount); });
   read("thin", [&](const std::string& text) {
-    volume.thin = text == "true";
-    return volume.thin || text == "false" ? ValueError{} : ValueError{"must be true or false"};
+    const auto flag = manifests::parse_boolean(text);
+    volume.thin = flag.value_or(false);
+    return flag ? ValueError{} : ValueError{"must be true or false"};
   });
   for (const auto& field : attachment_fields) {
     read(field.first, [&](const std::string& text) {

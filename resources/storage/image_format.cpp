@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "manifests/ascii.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/common/shell.hpp"
 #include "resources/model/image.hpp"
 
@@ -190,6 +191,8 @@ std::string default_image_name(const std::string& source) {
   std::ranges::replace_if(
       name, [](char c) { return !is_name_character(c); }, '-');
   name.erase(0, name.find_first_not_of(".-"));
+  if (manifests::has_ending(name, iso_suffix))
+    name.replace(name.size() - iso_suffix.size(), iso_suffix.size(), iso_suffix);
   if (is_iso_name(name)) return name;
   return (name.empty() ? "image" : name) + std::string(qcow2_suffix);
 }

@@ -53,13 +53,25 @@ std::string lines(const std::vector<Diagnostic>& diagnostics) {
   return text;
 }
 
+// The golden files show the number that was read.
+void forget_source_text(Value& value) {
+  value.typed.clear();
+  if (auto* array = std::get_if<Array>(&value.data))
+    std::ranges::for_each(*array, forget_source_text);
+  if (auto* hash = std::get_if<Hash>(&value.data))
+    std::ranges::for_each(*hash, forget_source_text, &Entry::value);
+}
+
 class Good : public testing::TestWithParam<std::string> {};
 class Bad : public testing::TestWithParam<std::string> {};
 
 TEST_P(Good, ParsesWithoutDiagnostics) {
   const fs::path path = corpus("good") / GetParam();
-  const Parsed parsed = parse(read(path), GetParam());
+  Parsed parsed = parse(read(path), GetParam());
   EXPECT_EQ(lines(parsed.diagnostics), "");
+  for (Declaration& declaration : parsed.declarations) {
+    for (Entry& attribute : declaration.attributes) forget_source_text(attribute.value);
+  }
   compare(path.string() + ".expected", print_yaml(parsed.declarations));
 }
 

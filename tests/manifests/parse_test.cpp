@@ -56,7 +56,7 @@ TEST(Parse, ColumnsCountCharacters) {
   const Parsed puppet = parse("web { 'é🌬': a => 'ñ', b => $x }", "a.pp");
   ASSERT_EQ(puppet.diagnostics.size(), 1u);
   EXPECT_EQ(puppet.diagnostics[0].at.column, 28);
-  const Parsed yaml = parse("web: {'é🌬': {a: 'ñ', b: 010}}", "a.yaml");
+  const Parsed yaml = parse("web: {'é🌬': {a: 'ñ', b: !x 1}}", "a.yaml");
   ASSERT_EQ(yaml.diagnostics.size(), 1u);
   EXPECT_EQ(yaml.diagnostics[0].at.column, 25);
 }

@@ -186,10 +186,39 @@ RC_GTEST_PROP(Roundtrip, AnyValueIsAYamlDocument, ()) {
   const Value value = any_value(4);
   const std::string text = to_yaml(value);
   const YamlTree tree = parse_yaml_tree(text, "x.yaml");
-  std::vector<Diagnostic> diagnostics = tree.diagnostics;
   RC_LOG() << text;
-  RC_ASSERT(yaml_value(tree.root, diagnostics) == value);
-  RC_ASSERT(diagnostics.empty());
+  RC_ASSERT(yaml_value(tree.root) == value);
+  RC_ASSERT(tree.diagnostics.empty());
+}
+
+// What a string attribute gets from a scalar.
+std::string typed_text(const Parsed& parsed) {
+  RC_ASSERT(parsed.ok());
+  const Value& value = parsed.declarations.at(0).attributes.at(0).value;
+  return value.typed.empty() ? *value.get<std::string>() : value.typed;
+}
+
+RC_GTEST_PROP(Roundtrip, AScalarThatLooksLikeANumberKeepsItsText, ()) {
+  const std::vector<std::string> pieces{"0", "1", "10", "99999999999", ".",  "e",  "E",  "+",
+                                        "x", "o", "A",  "True",        "no", "-1", "inf"};
+  std::string text;
+  for (int count = *rc::gen::inRange(1, 5); count > 0; --count) text += *rc::gen::elementOf(pieces);
+  const Parsed typed = parse_yaml("web: {w: {x: " + text + "}}", "x.yaml");
+  RC_ASSERT(typed_text(typed) == text);
+  const Parsed puppet = parse_puppet(print_puppet(typed.declarations), "x.pp");
+  RC_ASSERT(typed_text(puppet) == text);
+  RC_ASSERT(typed_text(parse_yaml(print_yaml(typed.declarations), "x.yaml")) == text);
+  RC_ASSERT(typed_text(parse_yaml(print_yaml(puppet.declarations), "x.yaml")) == text);
+}
+
+RC_GTEST_PROP(Roundtrip, AMarkAndCrlfChangeNoDeclaration, ()) {
+  const std::vector<Declaration> declarations = any_declarations();
+  for (const bool is_yaml : {true, false}) {
+    std::string text = *rc::gen::arbitrary<bool>() ? "\xEF\xBB\xBF" : "";
+    for (const char c : is_yaml ? print_yaml(declarations) : print_puppet(declarations))
+      text += c == '\n' && *rc::gen::arbitrary<bool>() ? "\r\n" : std::string(1, c);
+    expect_same(parse(text, is_yaml ? "X.YAML" : "X.PP"), declarations, text);
+  }
 }
 
 // Random text never makes a parser throw or hang, and text that parses also round-trips.

@@ -658,6 +658,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const Places places = value_or(request.places, resource.name.value);
     const std::string title = title_place(places);
     add_errors_at(title, restore_hidden_secrets(merged, stored), made.errors);
+    if (stored) keep_stored_line_ends(merged, *stored);
     fill_secrets(merged, *type, stored, generate_secret);
     // A rollback or an import, which has a revision, brings the settings that were chosen for it.
     if (resource.revision == 0) admit_stateful(merged, *type, stored, places, made.errors);

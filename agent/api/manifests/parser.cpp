@@ -9,6 +9,7 @@
 #include "agent/proto/api.pb.h"
 #include "manifests/ascii.hpp"
 #include "manifests/parse.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/schema/attributes.hpp"
@@ -66,7 +67,7 @@ class ManifestRequestReader {
 
   ManifestParse read(const std::string& body, const std::string& name) {
     if (stored_type_) types_.types[stored_type_->name] = without_manifest_parts(*stored_type_);
-    if (read_body(body)) read_manifest(name);
+    if (read_body(manifests::plain_text(body))) read_manifest(name);
     manifests::sort_and_truncate(diagnostics_);
     for (const manifests::Diagnostic& diagnostic : diagnostics_) {
       const bool warns = diagnostic.severity == manifests::Severity::warning;

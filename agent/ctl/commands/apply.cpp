@@ -22,10 +22,10 @@ constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Enough for the large
 
 int apply_plan(Context& context, const ApplyOptions& options) {
   std::string error;
-  const auto text = read_text(options.plan_file, context.in, plan_file_max, error);
+  const std::string text = read_input(context, options.plan_file, plan_file_max);
   api::ApplyRequest plan;
   std::optional<Declarations> request;
-  if (text) error = api::parse_json(*text, plan).value_or(api::JsonError{}).text;
+  error = api::parse_json(text, plan).value_or(api::JsonError{}).text;
   if (error.empty()) request = read_declarations(plan, error);
   if (request && (request->resources.empty() || request->planned.empty()))
     error = "not a plan file";

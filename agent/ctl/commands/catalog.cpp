@@ -210,10 +210,10 @@ std::string find_unknown_override(const Declarations& declared) {
 
 int run_catalog_import(Context& context, const CatalogOptions& options) {
   std::string error;
-  const auto text = read_text(options.file, context.in, catalog_file_max, error);
+  const std::string text = read_input(context, options.file, catalog_file_max);
   api::CatalogExport view;
   std::optional<Declarations> declared;
-  if (text) error = api::parse_json(*text, view).value_or(api::JsonError{}).text;
+  error = api::parse_json(text, view).value_or(api::JsonError{}).text;
   if (error.empty()) declared = read_declarations(view.declared(), error);
   if (declared && view.format() != api::catalog_export_format)
     error = "not a catalog export that this version can read";

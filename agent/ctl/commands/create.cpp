@@ -10,6 +10,8 @@
 #include "agent/ctl/guests/first_answer.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "manifests/text_file.hpp"
+#include "resources/common/ssh_key.hpp"
 #include "resources/storage/cloud_images.hpp"
 
 namespace cierzo::ctl {
@@ -50,11 +52,12 @@ std::set<std::string> list_own_key_files() {
 std::string read_own_keys(const Context& context) {
   std::string keys, ignored;
   for (const std::string& file : list_own_key_files()) {
-    std::istringstream lines(read_text(file, context.in, key_file_bytes_max, ignored).value_or(""));
+    std::istringstream lines(manifests::plain_text(
+        read_bytes(file, context.in, key_file_bytes_max, ignored).value_or("")));
     for (std::string line; std::getline(lines, line);) {
       const bool is_plain =
           line.starts_with("ssh-") || line.starts_with("ecdsa-") || line.starts_with("sk-");
-      if (is_plain && !keys.contains(line)) keys += line + "\n";
+      if (is_plain && has_whole_ssh_key(line) && !keys.contains(line)) keys += line + "\n";
     }
   }
   return keys;

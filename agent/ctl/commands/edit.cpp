@@ -89,9 +89,8 @@ api::ManifestRequest with_named_files(const Context& context, const std::string&
   const FileReader record = [&](const std::string& path,
                                 std::string& error) -> std::optional<std::string> {
     if (path.starts_with(time_zone_directory)) return std::string(time_zone_magic);
-    const auto content = stored.files().contains(path)
-                             ? stored.files().at(path)
-                             : read_text(path, context.in, manifests::text_max, error);
+    const auto content =
+        stored.files().contains(path) ? stored.files().at(path) : relative_reader("-")(path, error);
     if (!content) throw Refusal{exit_failed, "nothing was changed", {}, {path + ": " + error}};
     return (*request.mutable_files())[path] = require_text(*content, path);
   };

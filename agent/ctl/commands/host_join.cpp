@@ -14,6 +14,7 @@
 #include "agent/ctl/wait.hpp"
 #include "agent/net/join_client.hpp"
 #include "agent/proto/codec.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/common/lookup.hpp"
 
 namespace cierzo::ctl {
@@ -51,7 +52,7 @@ std::string read_token(Context& context, const JoinOptions& options) {
   std::string line;
   if (options.token == "-") {
     std::getline(context.in, line);
-    return line;
+    return manifests::plain_text(line);
   }
   if (!context.interactive) {
     throw Refusal{exit_failed, "no token was given, and there is no terminal",

@@ -109,17 +109,9 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
     why = guarded([&] { files = read_recipe_tree(directory / path, bytes); }).text;
     return files;
   };
-  const FileReader read_file = [&](const std::string& path, std::string& why) {
-    return read_text(directory / path, context.in, manifests::text_max, why);
-  };
   RecipeRead read = read_recipe(text, options.file, read_tree);
   Build build{std::move(read.recipe), {}};
   Recipe& recipe = build.recipe;
-  for (manifests::Entry& entry : recipe.vm) {  // A manifest has absolute paths.
-    auto* path = std::get_if<std::string>(&entry.value.data);
-    if (path && (entry.key == "user_data" || entry.key == "vm_domain" || entry.key == "ssh_key"))
-      *path = std::filesystem::absolute(directory / *path);
-  }
   if (!options.name.empty()) recipe.image = options.name;
   if (!options.ip.empty()) recipe.ip = {options.ip, {"--ip"}};
   if (const auto* ip = recipe.ip.get<std::string>();
@@ -128,7 +120,7 @@ Build load_build(Context& context, const ImageBuildOptions& options) {
         recipe.ip.is_null() ? manifests::Position{options.file} : recipe.ip.at, "ip",
         "the build VM needs one unused IPv4 address; set it here or with --ip"));
   } else if (!recipe.base.empty() && !recipe.base.contains('/')) {
-    build.vm = declare_build_vm(context, recipe, read_file, read.diagnostics);
+    build.vm = declare_build_vm(context, recipe, relative_reader(options.file), read.diagnostics);
   }
   manifests::sort_and_truncate(read.diagnostics);
   LoadedManifests loaded{{}, {}, {}, {options.file}};

@@ -7,6 +7,7 @@
 #include "agent/ctl/wait.hpp"
 #include "agent/login/urls.hpp"
 #include "manifests/join.hpp"
+#include "manifests/text_file.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -17,7 +18,7 @@ struct CardsOptions {
 };
 
 int run_lab_cards(Context& context, const CardsOptions& options) {
-  if (options.file.ends_with(".pdf")) {
+  if (manifests::has_ending(options.file, ".pdf")) {
     throw Refusal{exit_failed, "cards are written as HTML or CSV, not as PDF",
                   "use --out cards.html, and print that file from a browser"};
   }
@@ -31,8 +32,8 @@ int run_lab_cards(Context& context, const CardsOptions& options) {
     return !options.seats.empty() && std::ranges::count(options.seats, row.user()) == 0;
   });
   if (!options.url.empty()) view.set_url(login::seat_url(options.url));
-  const bool csv =
-      options.format.empty() ? options.file.ends_with(".csv") : options.format == "csv";
+  const bool csv = options.format.empty() ? manifests::has_ending(options.file, ".csv")
+                                          : options.format == "csv";
   const std::string text = csv ? cards_csv(view) : cards_html(view);
   if (options.file.empty()) {
     return print_answer(context, view, text);

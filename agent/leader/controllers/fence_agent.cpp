@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <fstream>
 #include <utility>
 
+#include "manifests/text_file.hpp"
 #include "resources/common/backoff.hpp"
 #include "resources/common/text.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 
 namespace cierzo {
@@ -54,8 +55,9 @@ FenceResult run_fence(const FenceDevice& device) {
     if (file == device.options.end()) continue;
     errno = 0;
     std::string& secret = secrets[kind.agent_option];
-    std::getline(std::ifstream(file->second), secret);
-    if (secret.ends_with('\r')) secret.pop_back();
+    // The bytes of a password need not be UTF-8, and a refusal here would prevent a failover.
+    secret = manifests::plain_text(file_text(file->second) + "\n");
+    secret.resize(secret.find('\n'));
     if (!secret.empty()) continue;
     return {false,
             file->second + (errno != 0 ? " cannot be read: " + std::string(strerror(errno))

@@ -124,7 +124,7 @@ class BackupReader : FieldReport {
     bool valid = true;
     for (const manifests::Entry& rule : *rules) {
       const auto name = std::ranges::find(names, rule.key);
-      const auto count = parse_small_number(scalar_text(rule.value).value_or(""));
+      const auto count = parse_small_number(canonical_text(rule.value).value_or(""));
       valid = valid && name != names.end() && count;
       if (name == names.end()) continue;
       if (!count) {

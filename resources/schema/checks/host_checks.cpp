@@ -50,7 +50,7 @@ HostCheck read_http_check(const manifests::Value& value, const FieldReport& repo
 HostCheck read_check_kind(const manifests::Entry& entry, const FieldReport& report) {
   if (entry.key == "http") return read_http_check(entry.value, report);
   if (entry.key == "tcp") return {HostCheck::Kind::tcp, read_check_port(entry.value, report)};
-  if (scalar_text(entry.value) != "true")
+  if (boolean_text(entry.value) != "true")
     report.reject(entry.value, "must be true; for no check, leave out health_check");
   return {HostCheck::Kind::ping};
 }
@@ -79,7 +79,7 @@ std::optional<Check> read_host_check(const manifests::Value& value, const FieldR
   Check check;
   for (const manifests::Entry& entry : hash) {
     const FieldReport field = report.child(entry.key);
-    const std::string text = scalar_text(entry.value).value_or("");
+    const std::string text = canonical_text(entry.value).value_or("");
     if (entry.key == "run" || (names_check_kind(entry) && check.from_host)) {
       field.error(entry.at, "a health check has only one of run, tcp, http and ping");
     } else if (names_check_kind(entry)) {
@@ -98,8 +98,11 @@ std::optional<Check> read_host_check(const manifests::Value& value, const FieldR
 
 manifests::Value with_text_scalars(manifests::Value check) {
   auto* hash = std::get_if<manifests::Hash>(&check.data);
-  if (!hash) return {scalar_text(check).value_or(""), check.at};
-  for (manifests::Entry& entry : *hash) entry.value = with_text_scalars(entry.value);
+  if (!hash) return {canonical_text(check).value_or(""), check.at};
+  for (manifests::Entry& entry : *hash) {
+    entry.value = entry.key == "ping" ? manifests::Value{boolean_text(entry.value).value_or("")}
+                                      : with_text_scalars(entry.value);
+  }
   return check;
 }
 

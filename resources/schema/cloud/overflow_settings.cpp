@@ -39,7 +39,7 @@ class OverflowReader : FieldReport {
       made.cloud = word(*cloud, "cloud", "the name of a cloud", is_cloud_word);
     }
     if (const auto* max = require(hash, "max", "the most instances to pay for at once")) {
-      made.max = parse_small_number(scalar_text(*max).value_or("")).value_or(0);
+      made.max = parse_small_number(canonical_text(*max).value_or("")).value_or(0);
       if (made.max < 1) reject(*max, "max", "must be a number of instances from 1 to 9999");
     }
     if (const auto* image = require(hash, "image", "the ID or name of an image of the cloud")) {
@@ -84,7 +84,7 @@ class OverflowReader : FieldReport {
   bool flag(const manifests::Hash& hash, const std::string& key) {
     const manifests::Value* found = manifests::find(hash, key);
     if (!found || found->is_null()) return false;
-    const std::string text = scalar_text(*found).value_or("");
+    const std::string text = boolean_text(*found).value_or("");
     if (text != "true" && text != "false") reject(*found, key, "must be true or false");
     return text == "true";
   }

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "manifests/yaml_tree.hpp"
+#include "manifests/scalar.hpp"
 #include "resources/common/json_value.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/export/field_names.hpp"
@@ -33,11 +33,7 @@ Value scalar_or_list() {
 Value one_of(const std::vector<std::string>& words) {
   Array values;
   for (const std::string& word : words) {
-    std::vector<manifests::Diagnostic> ignored;
-    manifests::YamlNode node;
-    node.kind = manifests::YamlNode::Kind::scalar;
-    node.text = word;
-    const Value plain = manifests::yaml_value(node, ignored);
+    const Value plain = manifests::read_plain_scalar(word);
     if (!plain.get<std::string>() && !plain.is_null()) values.push_back(plain);
     values.push_back({word});
   }

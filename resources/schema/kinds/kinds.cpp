@@ -6,7 +6,6 @@
 #include <sstream>
 
 #include "manifests/ascii.hpp"
-#include "resources/common/base64.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
@@ -27,22 +26,6 @@ constexpr std::int64_t uid_min = 1000, uid_max = 0x7ffd'ffff;
 std::int64_t derive_uid(const std::string& name) {
   constexpr std::int64_t first = 0x7000'0000;
   return first + std::stoll(sha256(name).substr(0, 12), nullptr, 16) % (uid_max - first);
-}
-
-// A key consists of fields with 32-bit lengths: its type, and at least one more. A certificate has
-// other fields too. (RFC 4253, section 6.6)
-bool is_complete_key(std::string_view line) {
-  if (line.contains("-cert-v01@")) return true;
-  line.remove_prefix(line.find(" AAAA") + 1);
-  const std::string bytes = decode_base64(line.substr(0, line.find_first_of(" \t"))).value_or("");
-  std::size_t offset = 0, fields = 0;
-  for (; offset + 4 <= bytes.size(); ++fields) {
-    std::size_t length = 0;
-    for (const char byte : bytes.substr(offset, 4))
-      length = length << 8U | static_cast<unsigned char>(byte);
-    offset += 4 + length;
-  }
-  return offset == bytes.size() && fields >= 2;
 }
 
 struct DeclaredUser {
@@ -70,8 +53,6 @@ DeclaredUser read_user(const manifests::Entry& entry, const FileReader& read_fil
     }
   }
   if (keys && !keys->is_null()) user.keys = read_ssh_keys(*keys, read_file, report);
-  if (!std::ranges::all_of(user.keys, is_complete_key))
-    report.error(keys->at, "has an SSH key that is cut off or damaged; copy its whole line again");
   return user;
 }
 
@@ -127,10 +108,8 @@ std::string read_compound(const manifests::Value& value, const AttributeType& at
       text.reset();
     }
   } else if (text && !text->contains('\n')) {  // Otherwise the value is the content.
-    text = text->starts_with('/')
-               ? std::optional(report.read_text(*text, value.at, read_file).value_or(""))
-               : std::nullopt;
-    if (text && !text->ends_with('\n')) *text += '\n';
+    text = report.read_text(*text, value.at, read_file).value_or("");
+    if (!text->ends_with('\n')) *text += '\n';
   }
   if (!text) report.error(value.at, invalid_value(value, attribute));
   if (text && text->size() > compound_bytes_max)

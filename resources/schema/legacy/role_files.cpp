@@ -78,8 +78,8 @@ class RoleFilesReader {
   // Returns the values by role. The thesis' files have Ruby symbols as keys: ":head".
   std::optional<manifests::Hash> read_roles(const manifests::Entry& file) {
     const auto* path = file.value.get<std::string>();
-    if (!path || !path->starts_with('/')) {
-      reject(file, "must be the absolute path of a YAML file");
+    if (!path) {
+      reject(file, "must be the path of a YAML file");
       return std::nullopt;
     }
     std::string reason;
@@ -94,7 +94,7 @@ class RoleFilesReader {
     manifests::Hash roles;
     for (const manifests::YamlEntry& entry : tree.root.entries) {
       const std::string name = entry.key.substr(entry.key.starts_with(':') ? 1 : 0);
-      manifests::Value value = manifests::yaml_value(entry.value, tree.diagnostics);
+      manifests::Value value = manifests::yaml_value(entry.value);
       if (!type_.role(RoleName{name})) {
         tree.diagnostics.push_back(manifests::unknown_name(entry.at, prefix_ + file.key, name,
                                                            known, "unknown role '" + name + "'"));

@@ -61,10 +61,12 @@ Value parse_text(const std::string& text, std::vector<manifests::Diagnostic>& er
   if (text.find_first_of("[{'\"") == 0) {
     const manifests::YamlTree tree = manifests::parse_yaml_tree(text, "");
     errors = tree.diagnostics;
-    return manifests::yaml_value(tree.root, errors);
+    return manifests::yaml_value(tree.root);
   }
-  const Value plain = manifests::read_plain_scalar(text).value;
-  return !plain.get<double>() && scalar_text(plain) == text ? plain : Value{text};
+  Value value = manifests::read_plain_scalar(text);
+  if (value.get<double>() || canonical_text(value) != text) value = {text};
+  value.at.line = 1;  // A user has typed it.
+  return value;
 }
 
 // One key of the change.

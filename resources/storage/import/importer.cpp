@@ -14,6 +14,7 @@
 #include <sstream>
 #include <thread>
 
+#include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
 #include "manifests/print.hpp"
 #include "resources/common/digest.hpp"
@@ -36,6 +37,7 @@ constexpr std::uint64_t sector_bytes = 512;
 
 bool is_disk_member(std::string name) {
   if (fs::path(name).filename().string().starts_with("._")) return false;  // From macOS.
+  name = manifests::to_lowercase(std::move(name));
   if (name.ends_with(".gz")) name.resize(name.size() - 3);  // An OVA may compress its disks.
   const std::string extension = fs::path(name).extension();
   const auto known = {".vmdk", ".qcow2", ".raw", ".img", ".vdi", ".vhd", ".vhdx"};

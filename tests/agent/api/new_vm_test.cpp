@@ -41,7 +41,7 @@ class NewVmTest : public test::RouterTest {
     api::NewVmRequest request;
     request.set_name("wiki");
     request.set_image("debian-13");
-    request.set_ssh_keys("# Mine.\nssh-ed25519 AAAAC3 ana\r\n");
+    request.set_ssh_keys("# Mine.\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= ana\r\n");
     request.MergeFrom(std::get<0>(api::from_json<api::NewVmRequest>("{" + fields + "}")));
     return api::to_request_json(request);
   }
@@ -70,7 +70,8 @@ TEST_F(NewVmTest, ACloudImageGetsTheKeysAndTheFirstUnusedAddress) {
   EXPECT_EQ(vm.ssh_command(), "ssh debian@10.0.0.5");
   EXPECT_EQ(stored().name.value, vm.instance());
   EXPECT_EQ(stored().address, "10.0.0.5");
-  EXPECT_EQ(stored().cloud_init.ssh_keys, std::vector<std::string>{"ssh-ed25519 AAAAC3 ana"});
+  EXPECT_EQ(stored().cloud_init.ssh_keys,
+            std::vector<std::string>{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= ana"});
   const std::string applied = ask("PUT", "/v1/manifests/wiki", vm.manifest())->body;
   EXPECT_NE(applied.find("\"unchanged\""), std::string::npos) << applied;
 }

@@ -28,7 +28,7 @@ class Create : public Ctl {
     for (const auto& [name, value] : environment_) ::setenv(name.c_str(), value.c_str(), 1);
   }
 
-  void add_key() { file(".ssh/id_ed25519.pub", "ssh-ed25519 AAAA1 host\n"); }
+  void add_key() { file(".ssh/id_ed25519.pub", "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= host\n"); }
   void boot_with_account(const std::string& account) {
     script("POST /v1/instances/wiki-vm-1/exec",
            {api::failure(429, "it is still booting", ""),
@@ -61,12 +61,15 @@ TEST_F(Create, SendsOnlyTheCallersUnrestrictedPublicKeys) {
   add_key();
   file(".ssh/id_ed25519", "ssh-ed25519 private\n");
   file(".ssh/authorized_keys",
-       "restrict ssh-rsa AAAA2 backup\nssh-rsa AAAA3 laptop\nssh-ed25519 AAAA1 host\n");
+       "restrict ssh-rsa AAAAB3NzaC1yc2EAAAABaw== backup\nssh-rsa AAAAB3NzaC1yc2EAAAABaw== "
+       "laptop\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= host\n");
   ASSERT_EQ(run({"create", "wiki", "--image", "https://ana:secret@example.org/a.img", "--print"}),
             0)
       << err_;
   EXPECT_EQ(out_, "generic: {}");
-  EXPECT_EQ(sent().ssh_keys(), "ssh-rsa AAAA3 laptop\nssh-ed25519 AAAA1 host\n");
+  EXPECT_EQ(
+      sent().ssh_keys(),
+      "ssh-rsa AAAAB3NzaC1yc2EAAAABaw== laptop\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= host\n");
   EXPECT_EQ(sent().image(), "a.qcow2");
   EXPECT_TRUE(sent().dry_run());
 }

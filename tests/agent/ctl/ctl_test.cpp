@@ -733,12 +733,13 @@ TEST_F(Ctl, AllUnreadableFilesAreReported) {
                          ", image: i}\n    other: {ips: " + ips + ", images: " + binary +
                          "}\n    vm_domain: " + directory + "/none.xml\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", path, "--types", types()}), exit_usage);
-  EXPECT_EQ(
-      err_,
-      binary + ":1:5: pair.a.other: NUL byte: the file must be text, with one entry per line\n" +
-          path + ":4:16: pair.a.one: " + directory + ": is a directory\n" + path +
-          ":6:16: pair.a.vm_domain: " + directory +
-          "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path + "\n");
+  EXPECT_EQ(err_, binary +
+                      ":1:5: pair.a.other: NUL byte: the file must be text in UTF-8, with one "
+                      "entry per line\n" +
+                      path + ":4:16: pair.a.one: " + directory + ": is a directory\n" + path +
+                      ":6:16: pair.a.vm_domain: " + directory +
+                      "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path +
+                      "\n");
 }
 
 TEST_F(Ctl, ABrokenTypeFailsOnlyManifestsThatUseIt) {

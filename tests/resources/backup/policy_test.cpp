@@ -270,5 +270,17 @@ TEST(RestoredCopy, ExcludesTheOriginalOfAnImportOnlyAtTheSameAddress) {
   EXPECT_EQ(copy.imported_from, "");
 }
 
+// A backup has the record of its resource, which earlier rules have accepted.
+TEST(BackupPolicy, ARecordWithATypoCanBeRestored) {
+  const Read read = read_manifest(
+      "generic: {g: {ensure: running, guest_setup: cloud-init, vm: [10.0.0.1, a]}}", "g.yaml");
+  Resource record = read.resource.value();
+  record.memory_kib = 32768;
+  record.roles.at({"vm"}).slots.at(0).image = "“a.qcow2”";
+  record.cloud_init.ssh_keys = {"\xEF\xBB\xBFssh-ed25519 AAAAC3NzaC1l"};
+  record.cloud_init.user_data = "#!/bin/sh\r\ntrue\r\n";
+  EXPECT_EQ(find_record_errors(record, read.own_type.value()), std::vector<std::string>{});
+}
+
 }  // namespace
 }  // namespace cierzo::test::policy_test

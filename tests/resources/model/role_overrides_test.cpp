@@ -15,7 +15,9 @@ namespace {
 using Lines = std::vector<std::string>;
 
 const std::map<std::string, std::string> files = {
-    {"/key", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"},
+    {"/key",
+     "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"
+     "-----END OPENSSH PRIVATE KEY-----\n"},
     {"/data", "#cloud-config\n"}};
 
 // A web site with these attributes, and these fields of its balancer.

@@ -23,7 +23,7 @@ TEST(Seed, UserDataAndKeysHaveSizeLimits) {
       "    ssh_authorized_keys: /many\n    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n"
       "    database: [10.0.0.3, a]\n";
   std::string keys;
-  for (int i = 0; i < 65; ++i) keys += "ssh-ed25519 AAAAC3Nza one\n";
+  for (int i = 0; i < 65; ++i) keys += "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= one\n";
   const Read read = read_manifest(
       manifest, "m.yaml", {{"/long", "#!/bin/sh\n" + std::string(65536, '#')}, {"/many", keys}});
   EXPECT_EQ(read.messages,
@@ -37,7 +37,7 @@ TEST(Seed, AcceptsEveryUserDataFormat) {
       "web:\n  a:\n    ensure: running\n    guest_setup: cloud-init\n    user_data: /data\n"
       "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
   for (const std::string form : {"## template: jinja\n#cloud-config\n", "MIME-Version: 1.0\n",
-                                 "\r\n #Cloud-Config\n", "content-type: text/x\n"}) {
+                                 "\n #Cloud-Config\n", "content-type: text/x\n"}) {
     const Read read = read_manifest(manifest, "m.yaml", {{"/data", form}});
     EXPECT_EQ(read.messages, Lines{});
     ASSERT_TRUE(read.resource);
@@ -88,7 +88,8 @@ TEST(Seed, AMisspelledKeyOfACloudConfigIsAWarning) {
 }
 
 TEST(Seed, KeysThatWouldReachNoUserAreAWarning) {
-  const std::string keys = "    ssh_authorized_keys: ssh-ed25519 AAAAC3 ana\n";
+  const std::string keys =
+      "    ssh_authorized_keys: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= ana\n";
   EXPECT_EQ(messages_for_user_data("#cloud-config\nusers: [{name: ana}]\n", keys),
             Lines{"/data:2:8: warning: web.a.user_data: without `- default` in `users`, no user "
                   "gets the manifest's ssh_authorized_keys"});
@@ -102,7 +103,7 @@ TEST(Seed, ThePlanNamesTheVmsThatKeepTheirKeysAndUserData) {
                        const std::string& image) {
     const Read read = read_manifest(
         "generic:\n  a: {ensure: running, guest_setup: cloud-init, user_data: /data,\n"
-        "      ssh_authorized_keys: ssh-ed25519 AAAA" +
+        "      ssh_authorized_keys: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= " +
             key + ", vm: [10.0.0.1, " + image + "]}\n",
         "m.yaml", {{"/data", "#!/bin/sh\n" + command}});
     return make_desired(std::make_shared<Resource>(read.resource.value()),
@@ -210,7 +211,8 @@ TEST(Seed, PassesUserDataAndKeysUnchanged) {
 // ---- channel: ssh
 
 const std::string open_key =
-    "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n";
+    "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"
+    "-----END OPENSSH PRIVATE KEY-----\n";
 
 Read read_with(const std::string& attributes) {
   return read_manifest(
@@ -254,8 +256,7 @@ TEST(Ssh, RequiresAnAddressAndAKey) {
 TEST(Ssh, MessagesNeverQuoteTheKey) {
   const std::string manifest = "channel: ssh, guest_setup: image, ssh_key: ";
   EXPECT_EQ(read_with(manifest + "'MIIEpAIBA'").messages,
-            (Lines{"m.yaml:2:44: web.a.ssh_key: must be the absolute path of a file with a private "
-                   "key"}));
+            (Lines{"m.yaml:2:44: web.a.ssh_key: must be the path of a file: no such file"}));
   EXPECT_EQ(read_with(manifest + "/closed").messages,
             (Lines{"m.yaml:2:44: web.a.ssh_key: /closed: must be an OpenSSH private key without a "
                    "passphrase; create one with `ssh-keygen -t ed25519`"}));

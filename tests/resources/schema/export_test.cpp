@@ -20,7 +20,9 @@ using Lines = std::vector<std::string>;
 
 const std::map<std::string, std::string> files = {
     {"/user-data", "#cloud-config\npassword: hunter2\n"},
-    {"/key", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUhunter2\n"},
+    {"/key",
+     "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUhunter2\n"
+     "-----END OPENSSH PRIVATE KEY-----\n"},
     {"/plain.xml", "<domain>\n  <name><%= vm[:name] %></name>\n</domain>\n"},
     {"/vnc.xml", "<domain><devices><graphics type='vnc' passwd = \"hunter2\"/></devices></domain>"},
     {"/ip.yaml", "--- \n:head: 10.0.0.10\n:compute:\n- 10.0.0.11\n- 10.0.0.13\n"},
@@ -144,7 +146,9 @@ TEST(Export, EveryCommonAttributeSurvivesARoundTrip) {
     starting_mac_address: "52:54:00:01:00:00"
     guest_setup: cloud-init
     user_data: /user-data
-    ssh_authorized_keys: ["ssh-ed25519 AAAAone", "ssh-ed25519 AAAAtwo"]
+    ssh_authorized_keys:
+      - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= one
+      - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= two
     update: manual
     priority: -5
     channel: ssh

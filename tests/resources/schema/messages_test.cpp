@@ -107,7 +107,7 @@ std::string all_golden() {
         "tests/resources/schema/cloud_init_test.cpp", "tests/resources/schema/host_checks_test.cpp",
         "tests/resources/schema/interfaces_test.cpp", "tests/resources/schema/settings_test.cpp",
         "tests/manifests/parse_test.cpp", "tests/manifests/diagnostic_test.cpp",
-        "tests/resources/domain_xml/domain_xml_test.cpp"}) {
+        "tests/resources/domain_xml/domain_xml_test.cpp", "tests/agent/ctl/saved_files_test.cpp"}) {
     for (const std::string& literal : literals_of(text_of(fs::path(source_path()) / test))) {
       text += literal + "\n";
     }
@@ -126,6 +126,7 @@ TEST(Messages, OfTheParsersAreAllTested) {
                            "manifests/puppet/model.cpp",
                            "manifests/puppet/scalar.cpp",
                            "manifests/source.cpp",
+                           "manifests/text_file.cpp",
                            "manifests/value.cpp",
                            "manifests/yaml.cpp",
                            "manifests/yaml_tree.cpp",

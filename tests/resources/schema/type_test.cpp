@@ -144,10 +144,11 @@ TEST(Type, AMappingUnderACommonAttributeIsNoRole) {
   const Read read = read_manifest(
       "generic:\n  g:\n    ensure: running\n    priority: 3\n"
       "    app: [10.0.0.5, a]\n    guest_setup: cloud-init\n"
-      "    ssh_authorized_keys: [ssh-ed25519 AAAA]\n    user_data: {password: word}\n",
+      "    ssh_authorized_keys: [ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs=]\n"
+      "    user_data: {password: word}\n",
       "g.yaml");
   EXPECT_EQ(manifests::join(read.messages, "\n"),
-            "g.yaml:8:16: generic.g.user_data: must be the absolute path of a file");
+            "g.yaml:8:16: generic.g.user_data: must be the path of a file");
 }
 
 // A broken custom type must not silently fall back to the built-in type of the same name.

@@ -1,5 +1,5 @@
 web:
-  a: {}
+  a: {ensure: running}
 ---
 web:
-  b: {}
+  a: {ensure: stopped}

@@ -1,5 +1,4 @@
-# An error in a secret does not quote it.
 web:
   a:
-    app_password: 0123456
-    pm_password: [.inf, 99999999999999999999]
+    app_password: !hunter2
+    pm_password: *hunter2

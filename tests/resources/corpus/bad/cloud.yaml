@@ -9,7 +9,7 @@ web:
   b:
     ensure: running
     user_data: /good
-    ssh_authorized_keys: ssh-ed25519 AAAAC3Nza me@home
+    ssh_authorized_keys: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= me@home
     balancer: [10.0.1.1, a]
     server:   [10.0.1.2, a]
     database: [10.0.1.3, a]

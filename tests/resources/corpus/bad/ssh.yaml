@@ -48,4 +48,4 @@ web:
 b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAA
 -----END OPENSSH PRIVATE KEY-----
 == /public
-ssh-ed25519 AAAAC3Nza me@home
+ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= me@home

@@ -4,7 +4,7 @@ web:
     ensure: running
     guest_setup: cloud-init
     user_data: /user-data
-    ssh_authorized_keys: [ssh-ed25519 AAAAC3Nza me@home, /keys]
+    ssh_authorized_keys: [ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAWs= me@home, /keys]
     vm_mem: 1 GiB
     balancer: [10.0.0.1, debian.qcow2]
     server:   [10.0.0.2, debian.qcow2]
@@ -21,5 +21,5 @@ packages: [nginx]
 == /keys
 # of the night shift
 
-ssh-rsa AAAAB3Nza one
-from="10.0.0.0/8" ssh-rsa AAAAB3Nza two
+ssh-rsa AAAAB3NzaC1yc2EAAAABaw== one
+from="10.0.0.0/8" ssh-rsa AAAAB3NzaC1yc2EAAAABaw== two

@@ -1,0 +1,6 @@
+web:
+  a:
+    image: “a.qcow2”
+    password: secret 
+    text: a
+    - b
