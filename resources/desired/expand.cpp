@@ -83,7 +83,8 @@ InstanceName instance_name(const ResourceName& resource, const RoleName& role, i
 InstanceName instance_name(const ResourceName& resource, const RoleName& role, const Slot& slot) {
   if (!slot.vm.value.empty()) return slot.vm;
   if (slot.seat.empty()) return instance_name(resource, role, slot.position);
-  return {resource.value + "-" + role_as_hostname_part(role) + "-" + slot.seat};
+  return {resource.value + "-" + role_as_hostname_part(role) + "-" +
+          seat_as_hostname_part(slot.seat)};
 }
 
 std::string vm_key(const ResourceName& resource, const RoleName& role, const Slot& slot) {

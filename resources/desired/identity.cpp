@@ -8,6 +8,7 @@
 #include "manifests/number.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/lab/roster.hpp"
 #include "resources/model/network/interface.hpp"
 
 namespace cierzo {
@@ -425,8 +426,8 @@ class IdentityAssignment {
     const RoleName& present = instance.roles.front();
     for (const ResourceName& resource : resources) {
       for (const RoleName& role : {present, declared_.role(present).renamed_from}) {
-        const std::string prefix =
-            resource.value + "-" + role_as_hostname_part(role) + "-" + instance.seat;
+        const std::string prefix = resource.value + "-" + role_as_hostname_part(role) + "-" +
+                                   seat_as_hostname_part(instance.seat);
         if (!role.value.empty() && prefix != instance.name.value) prefixes.insert(prefix);
       }
     }

@@ -1,6 +1,7 @@
 #include "resources/lab/roster.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
@@ -11,7 +12,6 @@
 namespace cierzo {
 namespace {
 
-constexpr std::string_view separators = ",;\t", padding = " \r";
 constexpr std::size_t full_name_max = 100, ssh_key_max = 4096;
 
 // Accounts that most images have. The login script refuses any other system account.
@@ -24,29 +24,12 @@ bool starts_like_key(std::string_view text) {
          text.starts_with("sk-ecdsa-");
 }
 
-// Reads the field at `at`, and moves `at` past its separator.
-std::string take_field(std::string_view line, std::size_t& at) {
-  std::string field;
-  bool quoted = false;
-  for (; at < line.size() && (quoted || !separators.contains(line[at])); ++at) {
-    if (line[at] != '"') {
-      field += line[at];
-    } else if (quoted && line.substr(at).starts_with("\"\"")) {
-      field += line[at++];
-    } else {
-      quoted = !quoted;
-    }
-  }
-  ++at;
-  return std::string(trimmed(field, padding));
-}
-
 std::string user_error(const std::string& user) {
   const std::string got = manifests::shown(manifests::Value{user, {}});
-  if (!manifests::consists_of(user, "abcdefghijklmnopqrstuvwxyz0123456789-") ||
-      !manifests::is_lower(user.front()) || user.back() == '-' || user.size() > seat_name_max) {
+  if (!manifests::is_alnum_or(user, ".-_") || !manifests::is_alnum(user.front()) ||
+      !manifests::is_alnum(user.back()) || account_of(user).size() > seat_name_max) {
     return "invalid user name " + got +
-           "; use at most 32 lowercase letters, digits and inner hyphens, with a letter first";
+           "; use at most 32 letters and digits of ASCII, with . - or _ between them";
   }
   if (std::ranges::count(system_users, user) == 0) return {};
   return got + " is a system account; choose another user name";
@@ -56,102 +39,75 @@ std::string user_error(const std::string& user) {
 bool is_public_key(std::string_view key) {
   const std::size_t space = key.find(' ');
   if (space == key.npos || key.size() > ssh_key_max) return false;
-  const std::string_view rest = trimmed(key.substr(space), padding);
+  const std::string_view rest = trimmed(key.substr(space));
   const auto bytes = decode_base64(rest.substr(0, rest.find(' ')));
   return bytes && bytes->size() > space + 32 && bytes->compare(4, space, key, 0, space) == 0 &&
          std::ranges::none_of(key, manifests::is_control);
 }
 
-// True if the text has only words of column names, as "E-Mail Address" or "student_id" do.
-bool is_column_name(const std::string& text) {
-  static constexpr std::string_view words[] = {
-      "account", "address", "display", "email",   "first",   "full",        "id",
-      "key",     "last",    "login",   "mail",    "name",    "participant", "public",
-      "real",    "seat",    "ssh",     "student", "surname", "uid",         "user"};
-  std::string rest = manifests::to_lowercase(text);
-  std::erase_if(rest, [](char c) { return c == ' ' || c == '_' || c == '-'; });
-  do {
-    const auto word =
-        std::ranges::find_if(words, [&](auto candidate) { return rest.starts_with(candidate); });
-    if (word == std::end(words)) return false;
-    rest.erase(0, word->size());
-  } while (!rest.empty() && rest != "s");
-  return true;
-}
-
-std::string csv_quoted(const std::string& text) {
-  if (text.find_first_of(",;\"") == text.npos) return text;
-  std::string out = "\"";
-  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
-  return out + "\"";
-}
-
 }  // namespace
+
+bool resembles_ssh_key(std::string_view field) {
+  return starts_like_key(field) || field.contains(" AAAA");
+}
+
+RosterLine make_seat(const CsvField& user, const CsvField& full_name, const CsvField& ssh_key) {
+  if (std::string error = user_error(user.text); !error.empty())
+    return {{user.text}, std::move(error), user.offset};
+  const std::string& name = full_name.text;
+  if (name.size() > full_name_max || std::ranges::any_of(name, manifests::is_control))
+    return {{}, "a full name must be one line of at most 100 bytes", full_name.offset};
+  if (name.find_first_of("=+-@") == 0)  // The cards are opened in spreadsheets.
+    return {{}, "a full name must not start like a formula, with =, +, - or @", full_name.offset};
+  if (!ssh_key.text.empty() && !is_public_key(ssh_key.text)) {
+    return {
+        {},
+        "this field must be a whole OpenSSH public key (ssh-ed25519 AAAA...); without a header, "
+        "a line is USER[,FULL NAME][,SSH KEY]",
+        ssh_key.offset};
+  }
+  return {{user.text, name, ssh_key.text}, {}, user.offset};
+}
 
 RosterLine parse_roster_line(std::string_view line) {
   if (line.contains("PRIVATE KEY")) {
     return {{}, "is a private key; use the public key (.pub) instead", 0};
   }
-  if (std::ranges::count(line, '"') % 2 != 0) return {{}, "a quote is not closed", line.rfind('"')};
-  RosterLine read;
-  const std::size_t first = std::min(line.find_first_not_of(' '), line.size());
-  std::size_t at = std::min(line.find(' ', first), line.size());
-  if (at < line.find_first_of(separators) && starts_like_key(trimmed(line.substr(at), padding))) {
-    read.seat.user = line.substr(first, at - first);
-  } else {
-    at = first;
-    read.seat.user = take_field(line, at);
-  }
-  read.offset = first;
-  read.error = user_error(read.seat.user);
-  if (!read.error.empty()) return read;
-  for (bool is_second = true; at < line.size(); is_second = false) {
-    const std::size_t offset = std::min(line.find_first_not_of(' ', at), line.size());
-    std::string field = take_field(line, at);
-    if (field.empty()) continue;
-    const bool is_key = starts_like_key(field) || field.contains(" AAAA");
-    if (is_second && !is_key) {
-      if (field.size() > full_name_max || std::ranges::any_of(field, manifests::is_control)) {
-        return {{}, "a full name must be one line of at most 100 bytes", offset};
-      }
-      if (field.find_first_of("=+-@") == 0) {  // The cards are opened in spreadsheets.
-        return {{}, "a full name must not start like a formula, with =, +, - or @", offset};
-      }
-      read.seat.full_name = std::move(field);
-    } else if (!read.seat.ssh_key.empty()) {
-      return {{}, "unexpected field after the key; a line is USER[,FULL NAME][,SSH KEY]", offset};
-    } else if (is_public_key(field)) {
-      read.seat.ssh_key = std::move(field);
-    } else {
-      return {{},
-              "this field must be an OpenSSH public key (ssh-ed25519 AAAA...); a line is "
-              "USER[,FULL NAME][,SSH KEY]",
-              offset};
-    }
-  }
-  return read;
+  std::string table(line);
+  const std::size_t space = line.find(' ', line.find_first_not_of(' '));
+  if (space < line.find_first_of(csv_separators) && starts_like_key(trimmed(line.substr(space))))
+    table[space] = ',';
+  const CsvRow row = read_csv_row(table, 0, csv_separators);
+  if (row.open_quote != line.npos) return {{}, "a quote is not closed", row.open_quote};
+  const bool has_name = !resembles_ssh_key(row.field(1).text);
+  auto rest = row.fields | std::views::drop(has_name ? 2 : 1) |
+              std::views::filter([](const CsvField& field) { return !field.text.empty(); }) |
+              std::ranges::to<std::vector>();
+  RosterLine read = make_seat(row.field(0), has_name ? row.field(1) : CsvField{},
+                              rest.empty() ? CsvField{} : rest.front());
+  if (!read.error.empty() || rest.size() < 2) return read;
+  return {{},
+          "unexpected field after the key; for further columns, add a header such as "
+          "user,name,key,group",
+          rest[1].offset};
 }
 
-bool is_roster_header(std::string_view line) {
-  std::size_t at = 0;
-  const std::string field = manifests::to_lowercase(take_field(line, at));
-  const std::string second = manifests::to_lowercase(take_field(line, at));
-  return field == "user" || field == "username" || field == "login" || field == "name" ||
-         second == "name" || second == "full name" || second == "full_name" || second == "key" ||
-         (is_column_name(field) && is_column_name(second) && field != second);
+std::string seat_as_hostname_part(const std::string& user) {
+  std::string part = manifests::to_lowercase(user);
+  std::ranges::replace_if(
+      part, [](char c) { return c == '.' || c == '_'; }, '-');
+  return part;
 }
 
-bool resembles_roster_header(const Seat& seat) {
-  return seat.ssh_key.empty() &&
-         (is_column_name(seat.user) || is_column_name(seat.full_name) ||
-          manifests::consists_of(seat.full_name, "abcdefghijklmnopqrstuvwxyz_- "));
+std::string account_of(const std::string& user) {
+  return manifests::consists_of(user, manifests::decimal_digits) ? "u" + user : user;
 }
 
 std::string print_roster(const std::vector<Seat>& seats) {
   return manifests::join(seats, "\n", [](const Seat& seat) {
     std::string line = seat.user;
     for (const std::string* field : {&seat.full_name, &seat.ssh_key}) {
-      if (!field->empty()) line += "," + csv_quoted(*field);
+      if (!field->empty()) line += "," + csv_field(*field);
     }
     return line;
   });

@@ -1,8 +1,11 @@
 // The roster of a lab: one line for each seat, as USER[,FULL NAME][,SSH KEY]. Pure.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "resources/common/csv.hpp"
 
 namespace cierzo {
 
@@ -18,18 +21,26 @@ struct Seat {
 struct RosterLine {
   Seat seat;
   std::string error{};     // Empty if the line is valid. It never quotes a key.
-  std::size_t offset = 0;  // The byte of the line at which the error or the user begins.
+  std::size_t offset = 0;  // The byte at which the error or the user begins.
 };
 
 // Parses a line that is neither blank nor a comment. Commas, semicolons or tabs separate the
 // fields, which can be quoted as in CSV. A space is enough before the key.
 [[nodiscard]] RosterLine parse_roster_line(std::string_view line);
 
-// True for a line of column names, such as "user,name,key".
-[[nodiscard]] bool is_roster_header(std::string_view line);
+// Checks the fields of a seat.
+[[nodiscard]] RosterLine make_seat(const CsvField& user, const CsvField& full_name,
+                                   const CsvField& ssh_key);
+// True if the field is meant as an SSH key, which need not be valid.
+[[nodiscard]] bool resembles_ssh_key(std::string_view field);
 
-// True for a seat that could also be column names, such as "student" or "alumno,correo".
-[[nodiscard]] bool resembles_roster_header(const Seat& seat);
+// Returns "ana-diaz" for "Ana.Diaz". Below this format level, a user must already have that form.
+[[nodiscard]] std::string seat_as_hostname_part(const std::string& user);
+inline constexpr std::uint32_t free_logins_level = 2;
+
+// Returns the user's account in the guest. Linux takes a name of digits for a UID, so the account
+// of 123456 is u123456.
+[[nodiscard]] std::string account_of(const std::string& user);
 
 // Returns the lines in the form that the catalog stores, which parse_roster_line() accepts.
 [[nodiscard]] std::string print_roster(const std::vector<Seat>& seats);

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "manifests/ascii.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -42,6 +43,14 @@ std::vector<Seat> seats_of(const Resource& lab) {
   return seats;
 }
 
+std::string find_free_login(const Resource& lab) {
+  for (const Seat& seat : seats_of(lab)) {
+    if (seat_as_hostname_part(seat.user) != seat.user || manifests::is_digit(seat.user.front()))
+      return seat.user;
+  }
+  return {};
+}
+
 // The words are proquints (arXiv:0901.4016): each spells 16 bits, and can be read aloud.
 std::string seat_password(const Resource& lab, const std::string& user) {
   const auto seed = lab.secrets.find("password_seed");
@@ -64,8 +73,9 @@ Resource lab_as_seen_by_seat(const Resource& lab, const Seat& seat) {
   Resource view;
   view.name = lab.name;
   view.type = lab.type;
-  view.attributes = {
-      {"user", seat.user}, {"ssh_key", seat.ssh_key}, {"sudo", lab_attribute(lab, "sudo")}};
+  view.attributes = {{"user", account_of(seat.user)},
+                     {"ssh_key", seat.ssh_key},
+                     {"sudo", lab_attribute(lab, "sudo")}};
   view.secrets = {{"password", seat_password(lab, seat.user)}};
   return view;
 }

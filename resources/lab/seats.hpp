@@ -19,6 +19,9 @@ namespace cierzo {
 // Returns the seats of the roster, or the numbered ones.
 [[nodiscard]] std::vector<Seat> seats_of(const Resource& lab);
 
+// Returns a user whom hosts below free_logins_level cannot read, or an empty string.
+[[nodiscard]] std::string find_free_login(const Resource& lab);
+
 // Derives a password such as "lusab-babad-gutih" from the lab's generated secret. It has 48 bits,
 // and reveals neither the secret nor another password.
 [[nodiscard]] std::string seat_password(const Resource& lab, const std::string& user);

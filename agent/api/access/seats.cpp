@@ -15,12 +15,18 @@ namespace {
 // digests takes says nothing about the passwords.
 std::optional<OwnSeatView> find_own_seat(const Identity& client, const Leader& leader) {
   if (client.role != Role::seat) return std::nullopt;
-  const std::string user = client.token.substr(0, client.token.rfind(':'));
+  const std::string typed = client.token.substr(0, client.token.rfind(':'));
   for (const auto& [name, desired] : leader.desired().declared()) {
     const Resource& lab = *desired.resource;
     if (!is_lab(lab) || lab.ensure == Ensure::absent) continue;
-    const std::string password = seat_password(lab, user);
-    if (password.empty() || seat_proof(user, password) != client.token) continue;
+    const auto is_proven = [&](const std::string& user) {
+      const std::string password = seat_password(lab, user);
+      return !password.empty() && seat_proof(typed, password) == client.token;
+    };
+    // A card shows the account, which has a prefix if the seat is a number.
+    const std::string number = typed.substr(typed.empty() ? 0 : 1);
+    const std::string user = account_of(number) == typed && is_proven(number) ? number : typed;
+    if (!is_proven(user)) continue;
     OwnSeatView seat;
     seat.set_lab(name.value);
     seat.set_user(user);

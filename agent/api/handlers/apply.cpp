@@ -32,6 +32,7 @@
 #include "agent/proto/codec.hpp"
 #include "agent/proto/resource_bounds.hpp"
 #include "agent/runtime/clock.hpp"
+#include "election/catalog/format_level.hpp"
 #include "manifests/join.hpp"
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/backup/groups.hpp"
@@ -43,6 +44,7 @@
 #include "resources/desired/quarantine.hpp"
 #include "resources/desired/references.hpp"
 #include "resources/desired/secrets.hpp"
+#include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/cloud/view.hpp"
 #include "resources/reconciler/deletion/deleted_disks.hpp"
@@ -684,6 +686,12 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
   for (const DesiredResource& desired : admission.made.resources) {
     if (const std::string why = why_policy_needs_upgrade(catalog, *desired.resource); !why.empty())
       return refused(refusal, {why});
+    if (const std::string user = find_free_login(*desired.resource);
+        !user.empty() && election::format_level(catalog) < free_logins_level) {
+      return refused(refusal, {desired.resource->name.value + ": the user name '" + user +
+                               "' needs a higher format level; upgrade all hosts, and run: "
+                               "agentctl cluster upgrade"});
+    }
   }
   if (admission.measures_cost) {
     const std::string cost = find_excessive_cost(admission.cluster, admission.made.resources);

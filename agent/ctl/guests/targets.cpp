@@ -16,6 +16,7 @@
 #include "resources/common/shell.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
+#include "resources/lab/roster.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -116,7 +117,12 @@ GuestTargets find_targets(const Context& context, const std::string& name) {
 
 std::vector<std::string> as_user(const std::string& user, const std::vector<std::string>& command) {
   const auto quote = [](const std::string& word) { return shell_quote(word); };
-  return {"su", "-s", "/bin/sh", "-c", "cd && exec " + manifests::join(command, " ", quote), user};
+  return {"su",
+          "-s",
+          "/bin/sh",
+          "-c",
+          "cd && exec " + manifests::join(command, " ", quote),
+          account_of(user)};
 }
 
 api::ExecView run_in_guest(const Context& context, const GuestTarget& target,

@@ -2,6 +2,9 @@
 
 #include <fmt/core.h>
 
+#include "resources/common/csv.hpp"
+#include "resources/lab/roster.hpp"
+
 namespace cierzo::ctl {
 namespace {
 
@@ -35,23 +38,17 @@ std::string card(const api::SeatsView& view, const api::SeatRow& seat) {
   const auto add = [&rows](const std::string& label, const std::string& value) {
     rows += "<tr><th>" + html_escaped(label) + "<td>" + html_escaped(value) + "\n";
   };
-  add("User", seat.user());
+  add("User", account_of(seat.user()));
   add("Password", seat.password());
   for (const api::SeatVm& vm : seat.vms()) {
-    add(seat.vms_size() == 1 ? "Log in" : vm.role(), "ssh " + seat.user() + "@" + vm.address());
+    add(seat.vms_size() == 1 ? "Log in" : vm.role(),
+        "ssh " + account_of(seat.user()) + "@" + vm.address());
   }
   if (!view.url().empty()) add("Browser", view.url());
   const std::string until = view.expiry_text().empty() ? "" : ", until " + view.expiry_text();
   return fmt::format("<section>\n<h2>{}</h2>\n<table>\n{}</table>\n<p>{}</p>\n</section>",
                      html_escaped(seat.full_name().empty() ? seat.user() : seat.full_name()), rows,
                      html_escaped(view.lab() + until));
-}
-
-std::string csv_field(const std::string& text) {
-  if (text.find_first_of(",;\"") == text.npos) return text;
-  std::string out = "\"";
-  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
-  return out + "\"";
 }
 
 }  // namespace
@@ -66,9 +63,9 @@ std::string cards_csv(const api::SeatsView& view) {
   std::string out = "user,full_name,password,address,role,instance,url\n";
   for (const api::SeatRow& seat : view.seats()) {
     for (const api::SeatVm& vm : seat.vms()) {
-      out += fmt::format("{},{},{},{},{},{},{}\n", seat.user(), csv_field(seat.full_name()),
-                         seat.password(), vm.address(), vm.role(), vm.instance(),
-                         csv_field(view.url()));
+      out += fmt::format("{},{},{},{},{},{},{}\n", account_of(seat.user()),
+                         csv_field(seat.full_name()), seat.password(), vm.address(), vm.role(),
+                         vm.instance(), csv_field(view.url()));
     }
   }
   return out;

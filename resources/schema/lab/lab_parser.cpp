@@ -10,8 +10,10 @@
 #include "manifests/source.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/lookup.hpp"
+#include "resources/common/ssh_key.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/lab/expiry.hpp"
+#include "resources/lab/roster_file.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
@@ -135,37 +137,28 @@ class LabReader {
     const auto text = report.read_text(path, at, read_file_);
     if (!text) return;
     const manifests::Source source(*text, path);
-    const std::string_view all = source.text();
-    bool is_first = true;
-    for (std::size_t begin = 0, end = 0; begin < all.size(); begin = end + 1) {
-      end = std::min(all.find('\n', begin), all.size());
-      const std::string_view line = all.substr(begin, end - begin);
-      // A spreadsheet exports an empty row as a line of separators.
-      const std::size_t first = line.find_first_not_of(" \t\r,;");
-      if (first == line.npos || line[first] == '#') continue;
-      const bool can_be_header = std::exchange(is_first, false);
-      if (can_be_header && is_roster_header(line)) {
-        if (line.find_first_of(",;\t") != line.npos) continue;
-        report.warn(source.at(begin), "this line is taken for a header, not a user");
-        continue;
-      }
-      const RosterLine read = parse_roster_line(line);
-      if (can_be_header && read.error.empty() && resembles_roster_header(read.seat)) {
-        report.warn(
-            source.at(begin),
-            "'" + read.seat.user + "' gets a seat; if this line is a header, start it with #");
-      }
-      add_seat(read, source.at(begin + read.offset));
-      if (line.contains("PRIVATE KEY")) return;  // Errors would quote the next lines.
-    }
+    if (source.defect()) return diagnostics_.push_back(*source.defect());
+    const RosterFile file = cierzo::read_roster_file(source.text());
+    if (!file.warning.empty()) report.warn(source.at(file.warning_offset), file.warning);
+    for (const RosterLine& line : file.lines) add_seat(line, source.at(line.offset));
   }
 
   void add_seat(const RosterLine& line, const Position& at) {
     if (!line.error.empty()) return error(at, "roster", line.error);
-    const auto [first, added] = seat_at_.emplace(line.seat.user, at);
-    if (added) return seats_.push_back(line.seat);
+    const auto& [user, full_name, key] = line.seat;
+    if (!key.empty() && at.is_in_text() && !has_whole_ssh_key(key))
+      return error(at, "roster", damaged_key_error);
+    const auto [first, added] = user_by_vm_.emplace(seat_as_hostname_part(user), user);
+    if (added) {
+      seat_at_.emplace(user, at);
+      return seats_.push_back(line.seat);
+    }
+    const std::string other = to_string(seat_at_.at(first->second));
     error(at, "roster",
-          "duplicate user '" + line.seat.user + "', first at " + to_string(first->second));
+          first->second == user
+              ? "duplicate user '" + user + "', first at " + other
+              : "the VMs of '" + user + "' would have the same names as those of '" +
+                    first->second + "' at " + other + "; rename one of them");
   }
 
   void read_addresses() {
@@ -316,6 +309,7 @@ class LabReader {
   std::vector<manifests::Diagnostic> diagnostics_;
   std::vector<Seat> seats_;
   std::map<std::string, Position> seat_at_;
+  std::map<std::string, std::string> user_by_vm_;  // By the seat's part of the names of its VMs.
   Array addresses_;
   Hash roles_;  // As inline roles, still without addresses.
 };

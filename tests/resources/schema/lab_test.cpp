@@ -7,7 +7,7 @@
 #include "resources/domain_xml/domain.hpp"
 #include "resources/filter/ruleset.hpp"
 #include "resources/lab/expiry.hpp"
-#include "resources/lab/roster.hpp"
+#include "resources/lab/roster_file.hpp"
 #include "resources/lab/seats.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/schema/conflicts.hpp"
@@ -58,17 +58,17 @@ std::map<std::string, std::string> fingerprints(const DesiredResource& lab) {
 
 TEST(Lab, RosterErrorsNameTheirLine) {
   const std::string invalid =
-      "; use at most 32 lowercase letters, digits and inner hyphens, with a letter first";
+      "; use at most 32 letters and digits of ASCII, with . - or _ between them";
   EXPECT_EQ(
-      read_class("ana\n\n# late\nBen\n ana,Ana\nroot\nbo b\ncarl,Carl,ssh-rsa AAAA\nvm\n").messages,
+      read_class("ana\n\n# late\nBen.\n ana,Ana\nroot\nbo b\ncarl,Carl,ssh-rsa AAAA\nvm\n")
+          .messages,
       (Messages{
-          "r.csv:4:1: lab.c.roster: invalid user name 'Ben'" + invalid,
+          "r.csv:4:1: lab.c.roster: invalid user name 'Ben.'" + invalid,
           "r.csv:5:2: lab.c.roster: duplicate user 'ana', first at r.csv:1:1",
           "r.csv:6:1: lab.c.roster: 'root' is a system account; choose another user name",
           "r.csv:7:1: lab.c.roster: invalid user name 'bo b'" + invalid,
-          "r.csv:8:11: lab.c.roster: this field must be an OpenSSH public key (ssh-ed25519 "
-          "AAAA...); a "
-          "line is USER[,FULL NAME][,SSH KEY]",
+          "r.csv:8:11: lab.c.roster: this field must be a whole OpenSSH public key (ssh-ed25519 "
+          "AAAA...); without a header, a line is USER[,FULL NAME][,SSH KEY]",
           "r.csv:9:1: lab.c.roster: the user 'vm' has the name of a role; rename one of them"}));
   EXPECT_EQ(read_class("# nobody\n").messages,
             Messages{"m.yaml:4:13: lab.c.roster: must have from 1 to 500 users, got 0"});
@@ -239,15 +239,15 @@ TEST(Lab, FilterIsStoredInTheMetadata) {
 
 TEST(RosterHeader, IsSkippedOrReported) {
   for (const char* line : {"student,email", "Student ID;E-Mail Address", "uid,first_name,x"}) {
-    EXPECT_TRUE(is_roster_header(line)) << line;
+    EXPECT_TRUE(read_roster_file(line).lines.empty()) << line;
   }
   for (const char* line : {"students", "alumno,correo", "student,Student"}) {
-    EXPECT_FALSE(is_roster_header(line)) << line;
-    EXPECT_TRUE(resembles_roster_header(parse_roster_line(line).seat)) << line;
+    EXPECT_EQ(read_roster_file(line).lines.size(), 1U) << line;
+    EXPECT_TRUE(read_roster_file(line).warning.contains("gets a seat")) << line;
   }
   for (const char* line : {"ida", "student1,Student 1", "ana,Ana Key"}) {
-    EXPECT_FALSE(is_roster_header(line)) << line;
-    EXPECT_FALSE(resembles_roster_header(parse_roster_line(line).seat)) << line;
+    EXPECT_EQ(read_roster_file(line).lines.size(), 1U) << line;
+    EXPECT_EQ(read_roster_file(line).warning, "") << line;
   }
 }
 

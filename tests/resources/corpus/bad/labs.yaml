@@ -28,6 +28,11 @@ lab:
     roster: [b-1]
     ips: 10.4.0.1-10.4.0.9
     image: a
+  private:
+    ensure: running
+    roster: /private
+    ips: 10.5.0.1
+    image: a
 generic:
   a-vm:
     ensure: running
@@ -37,5 +42,6 @@ name
 ana,Ana,Díaz
 ben,"Ben
 carl,=C3
+== /private
 -----BEGIN OPENSSH PRIVATE KEY-----
 b3BlbnNzaC1rZXktdjEAAAAABG5vbmU
