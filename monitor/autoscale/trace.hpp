@@ -29,10 +29,13 @@ struct Trace {
 inline constexpr double trace_seconds_max = 5 * 366 * 86400.0;
 
 // Reads either format, and returns none with the first error in `error`.
-// - CSV: lines of SECOND,VALUE, with an optional header. A value lasts until the next line.
+// `text` comes from decode_text().
+// - CSV: lines of SECOND,VALUE, or the columns of a header, in which the value is named `value` or
+//   after `metric`, or is the only other number. A value lasts until the next line.
 // - SWF, the Standard Workload Format of the Parallel Workloads Archive. Jobs without a run time or
 //   without processors are left out.
 [[nodiscard]] std::optional<Trace> parse_trace(std::string_view text, const std::string& file,
-                                               manifests::Diagnostic& error);
+                                               manifests::Diagnostic& error,
+                                               const std::string& metric = {});
 
 }  // namespace cierzo

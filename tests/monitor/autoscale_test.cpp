@@ -242,8 +242,29 @@ std::string trace_error(std::string_view text) {
   return parse_trace(text, "t", error) ? "" : to_string(error);
 }
 
+TEST(Trace, IsReadByItsHeader) {
+  for (const char* text :
+       {"0,600\n60,1.5\n", "second;requests\n0;600\n60;1,5\n", "0\t600\n60\t1.5\n",
+        "\"requests\",\"Time\"\n\"600\",\"0\"\n\"1.5\",\"60\"\n",
+        "Monday's load\n\nsecond,host,hits\n0,a,600\n,,\n60,a,1.5\n",
+        "errors;second;requests\n3;0;600\n4;60;1.5\n"}) {
+    manifests::Diagnostic error;
+    const auto trace = parse_trace(text, "t", error, "requests_per_second");
+    ASSERT_TRUE(trace) << to_string(error) << " in " << text;
+    ASSERT_EQ(trace->samples.size(), 2U) << text;
+    EXPECT_EQ(trace->samples[0].value, 600) << text;
+    EXPECT_EQ(trace->samples[1].begin, 60) << text;
+    EXPECT_EQ(trace->samples[1].value, 1.5) << text;
+  }
+  EXPECT_EQ(trace_error("second,a,b\n0,1,2\n"),
+            "t:1:1: the header: name the column to replay `value`");
+  EXPECT_TRUE(trace_error("0;1\n60;1.200\n").contains("'1.200' is ambiguous"));
+  EXPECT_TRUE(trace_error("0,1\n60,\"1,200\"\n").contains("'1,200' is ambiguous"));
+  EXPECT_TRUE(trace_error("0,1\n60,1,200\n").contains("must be SECOND,VALUE"));
+}
+
 TEST(Trace, ErrorsHaveTheirPosition) {
-  EXPECT_EQ(trace_error("second,requests\r\n0,1\r\n60, 2\r\n"), "");
+  EXPECT_EQ(trace_error("second,requests\n0,1\n60, 2\n"), "");
   EXPECT_EQ(trace_error("0,1\n60,nan\n"),
             "t:2:4: the value: must be a number from 0 to 1000000000000000, got 'nan'");
   EXPECT_EQ(trace_error("5,1\n5,1\n"),

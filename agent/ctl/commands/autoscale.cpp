@@ -55,7 +55,8 @@ Trace read_trace(Context& context, const std::string& file, const AutoscalePolic
                   "a trace has only one metric; simulate a policy with metric or queue"};
   }
   manifests::Diagnostic error;
-  auto trace = parse_trace(read_input(context, file, trace_bytes_max), file, error);
+  auto trace =
+      parse_trace(read_input(context, file, trace_bytes_max), file, error, policy.metric.name);
   if (!trace) throw Refusal{exit_failed, "the trace is invalid", {}, {to_string(error)}};
   if (trace->jobs.empty() == (policy.kind == PolicyKind::queue)) {
     throw Refusal{exit_failed, file + " does not suit the policy",
@@ -181,10 +182,10 @@ const Registration simulate_subcommand(
      .summary = "Replay a trace through an autoscaling policy",
      .description = R"(
 Prints the VM-hours and the shortfall. It needs no agent. A CSV trace has lines
-of SECOND,VALUE. For a metric that ends with `_per_second`, VALUE counts the
-events until the next line; otherwise it is the metric itself. A queue policy
-takes jobs in the Standard Workload Format (SWF). For time windows, the trace
-begins on Monday at 00:00.
+of SECOND,VALUE, or a header with these columns. For a metric that ends with
+`_per_second`, VALUE counts the events until the next line; otherwise it is the
+metric itself. A queue policy takes jobs in the Standard Workload Format (SWF).
+For time windows, the trace begins on Monday at 00:00.
 )",
      .examples = {"agentctl autoscale simulate web.yaml requests.csv"}},
     declare_simulate, run_simulate);
