@@ -47,6 +47,8 @@ struct PartLabel {
   std::vector<std::string> missing{};  // StoredBackup::missing. Only the first part has it.
 };
 
+inline constexpr const char* wrong_password_problem = "does not accept the password";
+
 // The entries of StoredBackup::missing are one of these words and a name.
 inline constexpr const char* missing_vm = "VM ";
 inline constexpr const char* missing_disk = "disk ";

@@ -15,6 +15,7 @@
 #include "agent/worker/storage_monitor.hpp"
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
+#include "manifests/text_file.hpp"
 #include "resources/backup/directory.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
@@ -284,6 +285,21 @@ std::optional<std::string> await_directory_check(Leader& leader, const std::vect
   return find_directory_problem(repository.url(), sights);
 }
 
+// Like await_success(). The password of a repository from format level 1 can begin with the byte
+// order mark of its file, which nobody can type. `repository` then gets that password.
+std::optional<jobs::Status> await_opening(const Call& call, Leader& leader, jobs::Kind kind,
+                                          backup::Repository& repository,
+                                          const std::string& request_id) {
+  auto plain = await_query(call, leader, make_query(kind, repository, request_id));
+  if (!plain || plain->state() == jobs::SUCCEEDED) return plain;
+  if (plain->message().contains(wrong_password_problem)) {
+    repository.mutable_password()->insert(0, manifests::byte_order_mark);
+    auto marked = await_query(call, leader, make_query(jobs::LIST, repository, request_id));
+    if (!marked || marked->state() == jobs::SUCCEEDED) return marked;
+  }
+  return call.finish(refused(plain->message(), {}));
+}
+
 // One host opens or creates the repository. The others must then find it, or their backups fail.
 void add_repository(const Call& call, Leader& leader, const RepositoryChange& change) {
   const auto& all = leader.backups().records().repositories;
@@ -306,8 +322,7 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
   }
   // A repository that has vanished must not be replaced by an empty one in its mount point.
   const jobs::Kind open = stored ? jobs::LIST : jobs::INIT;
-  const auto opened =
-      await_success(call, leader, make_query(open, repository, change.request_id()));
+  const auto opened = await_opening(call, leader, open, repository, change.request_id());
   if (!opened) return;
   const std::string subject = "repository " + change.name();
   // If a generated password fits, an earlier leader has created the repository for this request.
@@ -316,6 +331,11 @@ void add_repository(const Call& call, Leader& leader, const RepositoryChange& ch
                                                  : created ? " was created at " + repository.url()
                                                            : " was added"));
   answer.set_created(created);
+  if (repository.password().starts_with(manifests::byte_order_mark)) {
+    answer.add_warnings(
+        "its password begins with a byte order mark, so restic itself opens it only "
+        "with: RESTIC_PASSWORD=$'\\xef\\xbb\\xbf'PASSWORD. Use that once for `restic key add`");
+  }
   if (opened->append_only()) {
     *answer.mutable_message() +=
         "\nIt is append-only, so `keep` has no effect. Run prune-backups on its server; see "

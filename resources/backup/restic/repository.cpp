@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "resources/backup/inventory.hpp"
 #include "resources/backup/layer.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/lookup.hpp"
@@ -50,7 +51,7 @@ const Symptom* find_symptom(const std::string& errors) {
   static const Symptom table[] = {
       {{"wrong password"},
        FailureKind::other,
-       "does not accept the password",
+       wrong_password_problem,
        "add it again with its password: agentctl backup repo add NAME URL --password-file FILE"},
       {{"no space left", "quota exceeded", "minimum free drive", "minimum free disk"},
        FailureKind::no_capacity,

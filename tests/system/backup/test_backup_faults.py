@@ -268,6 +268,20 @@ def test_a_wrong_password_is_refused(cluster):
         backups.add_repository(cluster, "nas", cluster.directory / "nas", password="guessed")
 
 
+def test_a_password_with_a_byte_order_mark_opens_its_repository(cluster):
+    """Format level 1 has kept the mark of a password's file."""
+    old, new = cluster.directory / "marked", cluster.directory / "unmarked"
+    restic = ["env", f"RESTIC_PASSWORD=\ufeff{backups.PASSWORD}", "restic", "--no-cache", "-r"]
+    subprocess.run([*restic, old, "init"], check=True)
+    for password in (backups.PASSWORD, "\ufeff" + backups.PASSWORD):
+        added = backups.add_repository(cluster, "marked", old, password=password)
+        assert "byte order mark" in added["warnings"][0]
+        assert listed(cluster, "--repo", "marked") == []
+    backups.add_repository(cluster, "unmarked", new, password=f"\ufeff{backups.PASSWORD}\r")
+    restic[1] = f"RESTIC_PASSWORD={backups.PASSWORD}"
+    subprocess.run([*restic, new, "snapshots"], check=True)
+
+
 def test_a_damaged_backup_is_neither_verified_nor_restored(cluster, store):
     copy = cluster.directory / "damaged"
     shutil.copytree(cluster.directory / "nas", copy)
