@@ -12,6 +12,7 @@
 #include "agent/cluster/shared_state.hpp"
 #include "agent/leader/backup/coordinator.hpp"
 #include "agent/net/transport.hpp"
+#include "election/catalog/format_level.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/api/router_fixture.hpp"
 #include "tests/support/source_path.hpp"
@@ -593,6 +594,32 @@ TEST_F(SettingsTest, OnlyAVmThatABackupHasShowsItsAge) {
   const auto status = read<api::StatusView>(send_as(bob, "GET", "/v1/status"));
   EXPECT_TRUE(status.resources(0).instances(0).has_backup_age_seconds());
   EXPECT_FALSE(status.resources(0).instances(1).has_backup_age_seconds());
+}
+
+TEST_F(ManifestTest, ARequestFromAWindowsEditorIsTheSame) {
+  put(shop);
+  const std::string saved = "\xEF\xBB\xBF" + replaced(shop, "running\n", "running\r\n");
+  EXPECT_EQ(put(saved), "unchanged");
+  EXPECT_EQ(put("\xEF\xBB\xBF" + with_files(saved, {})), "unchanged");
+}
+
+// The XML in the manifest has CRLF, as a file had that format level 1 has stored.
+TEST_F(ManifestTest, AStoredTemplateKeepsItsLineEndsSoThatNoVmRestarts) {
+  put(shop + R"(    vm_domain: "<domain>\r\n<devices/></domain>")");
+  const std::string named = shop + "    vm_domain: vm.xml\n";
+  EXPECT_EQ(put(with_files(named, {{"vm.xml", "<domain>\r\n<devices/></domain>"}})), "unchanged");
+  EXPECT_EQ(put(with_files(named, {{"vm.xml", "<domain><devices/></domain>"}})), "changed");
+}
+
+TEST_F(ManifestTest, ALoginWithADotNeedsHostsThatCanReadIt) {
+  const std::string lab =
+      "lab: {shop: {ensure: running, roster: [ana.diaz], ips: 10.0.0.11, image: app.qcow2}}\n";
+  catalog_.entries[election::format_level_key] = "1";
+  leader_->catalog_changed(catalog_);
+  expect_part(refusal(409, lab), "'ana.diaz' needs a higher format level");
+  catalog_.entries[election::format_level_key] = "2";
+  leader_->catalog_changed(catalog_);
+  EXPECT_EQ(put(lab), "created");
 }
 
 TEST(ComputeInChild, EndsAChildThatExceedsALimit) {
