@@ -310,4 +310,16 @@ std::vector<StoredBackup> find_expired_backups(const std::vector<StoredBackup>& 
   return expired;
 }
 
+void spare_last_backups(const std::vector<StoredBackup>& backups,
+                        std::vector<StoredBackup>& expired) {
+  std::map<std::string, std::string> newest;  // The ID by instance.
+  for (const StoredBackup& backup : backups) {
+    for (const auto& [index, part] : backup.parts) {
+      if (backup.complete && !part.instance.empty()) newest[part.instance] = backup.id;
+    }
+  }
+  const auto ids = std::views::values(newest) | std::ranges::to<std::set>();
+  std::erase_if(expired, [&](const StoredBackup& backup) { return ids.contains(backup.id); });
+}
+
 }  // namespace cierzo

@@ -143,4 +143,9 @@ struct PruneScope {
 [[nodiscard]] std::vector<StoredBackup> find_expired_backups(
     const std::vector<StoredBackup>& backups, const KeepCounts& keep);
 
+// Removes from `expired` the newest backup of each instance that would otherwise have none in
+// `backups`, such as one that a scale-in has removed.
+void spare_last_backups(const std::vector<StoredBackup>& backups,
+                        std::vector<StoredBackup>& expired);
+
 }  // namespace cierzo

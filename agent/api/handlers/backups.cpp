@@ -177,10 +177,10 @@ void add_rows(const Leader& leader, const std::string& repository, const jobs::S
     row.set_manual(listed.manual());
     row.set_only_instance(listed.only_instance());
     *row.mutable_missing() = listed.missing();
-    const auto history = histories.find(listed.resource());
-    row.set_predecessor(!row.other_cluster() && history != histories.end() &&
+    const backup::History* history = find_value(histories, listed.resource());
+    row.set_predecessor(!row.other_cluster() &&
                         leader.desired().find_declared({listed.resource()}) != nullptr &&
-                        history->second.lineage() != listed.lineage());
+                        (history == nullptr || history->lineage() != listed.lineage()));
   }
 }
 
@@ -592,6 +592,12 @@ void restore_backup(const Call& call, Leader& leader, const BackupRequest& reque
                        now.backups().records(),
                        call.host.random_id()};
     add_rows(now, from, *found, input.rows);
+    for (const BackupRow& row : input.rows.backups()) {
+      if (!row.predecessor()) continue;
+      input.rows.add_warnings("backup " + row.id() + " is from before " + row.resource() +
+                              " was deleted or lost a disk, so it may be that of an earlier "
+                              "resource with this name");
+    }
     for (const auto& [name, known] : now.backups().records().repositories)
       input.repositories.insert(name);
     return input;

@@ -410,6 +410,13 @@ bool is_provisioned(const ClusterState& cluster, const DesiredResource& desired)
   return are_all_ready;
 }
 
+bool can_be_backed_up_while_stopped(const DesiredResource& desired) {
+  const std::set<RoleName> roles = covered_roles(desired);
+  return std::ranges::none_of(desired.instances, [&](const Instance& instance) {
+    return is_backed_up(instance, roles) && storage_traits(instance.disk).survives_host_loss;
+  });
+}
+
 bool replaces_backed_up_disks(const ClusterState& cluster, const DesiredResource& before,
                               const DesiredResource& after, bool new_disks) {
   const std::set<RoleName> roles = covered_roles(before);

@@ -40,6 +40,9 @@ inline constexpr Duration job_begin_limit = std::chrono::minutes(10);
 // Returns the free memory of the host, which the test VMs of a verification may use.
 [[nodiscard]] std::uint64_t spare_memory_kib(const ClusterState& cluster, HostId host);
 
+// False if the policy covers a shared or an RBD disk, which is backed up only while its VM runs.
+[[nodiscard]] bool can_be_backed_up_while_stopped(const DesiredResource& desired);
+
 // True if every instance that the backup policy covers has a VM, and the start scripts of its roles
 // have succeeded. The first scheduled backup waits for that, but only until one of those VMs has
 // run for `job_begin_limit`.

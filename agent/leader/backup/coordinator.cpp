@@ -413,7 +413,12 @@ bool BackupCoordinator::is_backup_due(JobRound& round, const DesiredResource& de
     is_due = is_timed_run_due(latest < history.times_since() ? 0 : latest, backup_first_retry,
                               state, now);
   }
-  return is_due && desired.resource->ensure == Ensure::running &&
+  // One more backup saves the last writes before a stop.
+  const bool may_have_changed = desired.resource->ensure == Ensure::running ||
+                                (has_incomplete_backups_level(round) && state.scheduled_at != 0 &&
+                                 (!history.scheduled_while_stopped() || state.failures > 0) &&
+                                 can_be_backed_up_while_stopped(desired));
+  return is_due && may_have_changed &&
          !has_open_job(round, desired.resource->name.value, jobs::BACKUP) &&
          (state.scheduled_at != 0 || is_provisioned(round.cluster(), desired));
 }
@@ -440,6 +445,11 @@ void BackupCoordinator::create_due_jobs(JobRound& round) {
       history.set_times_since(now);
       put_history(round, name, history);
     }
+    const bool is_stopped = desired.resource->ensure == Ensure::stopped;
+    if (!is_stopped && history.scheduled_while_stopped()) {
+      history.clear_scheduled_while_stopped();
+      put_history(round, name, history);
+    }
     if (has(jobs::RESTORE) || !edited_.repositories.contains(policy->repository)) continue;
     const ScheduleState verifications{history.verify_scheduled_at(), history.verify_failed_at(),
                                       history.verify_failures()};
@@ -453,6 +463,7 @@ void BackupCoordinator::create_due_jobs(JobRound& round) {
       if (previous != 0 && now - previous > policy->every + delay)
         history.set_clock_epoch(history.clock_epoch() + 1);
       history.set_backup_scheduled_at(now);
+      history.set_scheduled_while_stopped(is_stopped);
       add(jobs::BACKUP);
     } else if (is_run_due(policy->verify, verify_first_retry, verifications, now) &&
                history.repository() == policy->repository && !has(jobs::VERIFY)) {

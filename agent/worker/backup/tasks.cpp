@@ -93,10 +93,11 @@ void prune_backups(const TaskContext& context) {
   KeepCounts keep{};
   if (std::cmp_equal(task.keep_size(), keep.size())) std::ranges::copy(task.keep(), keep.begin());
   std::vector<std::string> snapshots;
-  backups = task.backup().empty() ? find_expired_backups(backups, keep)
-                                  : std::vector{find_named_backup(backups, task)};
-  if (is_append_only) backups.clear();
-  for (const StoredBackup& backup : backups) {
+  auto expired = task.backup().empty() ? find_expired_backups(backups, keep)
+                                       : std::vector{find_named_backup(backups, task)};
+  if (task.scheduled()) spare_last_backups(backups, expired);
+  if (is_append_only) expired.clear();
+  for (const StoredBackup& backup : expired) {
     const auto& confirmed = task.confirmed();
     if (backup.complete && !confirmed.empty() && std::ranges::count(confirmed, backup.id) == 0)
       continue;

@@ -220,8 +220,8 @@ void Restic::fail(const std::string& output) const {
   if (symptom == nullptr)
     refuse(subject + "failed: " + (cause.empty() ? "restic was killed" : cause));
   std::string advice = symptom->advice;
-  if (const std::size_t at = advice.find("NAME"); at != advice.npos)
-    advice.replace(at, 4, access_.name);
+  if (const std::size_t at = advice.find(" NAME"); at != advice.npos)
+    advice.replace(at + 1, 4, access_.name);
   refuse(symptom->kind, subject + symptom->problem + ": " + cause + "; " + advice);
 }
 

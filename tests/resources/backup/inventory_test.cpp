@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <ranges>
+
 namespace cierzo::test::inventory_test {
 namespace {
 
@@ -175,6 +177,20 @@ TEST_F(Inventory, AScheduleLeavesManualForeignAndEarlierBackupsAlone) {
     EXPECT_FALSE(is_in_scope(backup, schedule));
   EXPECT_TRUE(is_in_scope(manual, by_hand) && is_in_scope(earlier, by_hand));
   EXPECT_FALSE(is_in_scope(foreign, by_hand));
+}
+
+TEST_F(Inventory, AScheduleKeepsTheLastBackupOfARemovedVm) {
+  member_ = "shop-db-2";
+  add_part("a", 1);
+  add_part("b", 2);
+  member_ = "shop-db-1";
+  add_part("c", 3);
+  add_part("d", 4);
+  const std::vector<StoredBackup> all = find_backups(snapshots_);
+  std::vector<StoredBackup> removed = find_expired_backups(all, {1});
+  spare_last_backups(all, removed);
+  EXPECT_EQ(removed | std::views::transform(&StoredBackup::id) | std::ranges::to<std::vector>(),
+            (std::vector<std::string>{"a", "c"}));
 }
 
 TEST_F(Inventory, InterruptedBackupsDisplaceNothingAndGoOnceANewerOneIsComplete) {
