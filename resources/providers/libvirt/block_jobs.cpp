@@ -44,7 +44,13 @@ bool BlockJobs::end_backup(virDomainPtr domain) {
 }
 
 void BlockJobs::register_backup(const InstanceName& name, TaskControl& control, const char* what) {
-  const std::lock_guard lock(mutex_);
+  constexpr auto cleanup_wait = std::chrono::seconds(10);
+  std::unique_lock lock(mutex_);
+  // A backup that is repeated at once meets the cleanup after its earlier attempt.
+  removed_.wait_for(lock, cleanup_wait, [&] {
+    const auto found = controls_.find(name);
+    return found == controls_.end() || found->second.second != backup_cleanup;
+  });
   const auto [entry, is_new] = controls_.try_emplace(name, &control, what);
   if (is_new) return;
   refuse("an earlier " + entry->second.second + " of " + name.value +

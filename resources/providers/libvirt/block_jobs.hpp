@@ -20,6 +20,7 @@ class BlockJobs {
   // Registers a backup, or refuses if the instance has one. `control` must live until
   // unregister_backup(). A snapshot gives way like a backup, and `what` names either in messages.
   void register_backup(const InstanceName& name, TaskControl& control, const char* what = "backup");
+  static constexpr const char* backup_cleanup = "backup's cleanup";  // Such a `what` is awaited.
   void unregister_backup(const InstanceName& name);
   [[nodiscard]] bool has_backup(const InstanceName& name) const;
   // Starts the job of a registered backup. The caller creates its scratch files, as empty qcow2

@@ -65,9 +65,10 @@ std::string script_error(const GuestCommand& command, const GuestProgress& end) 
   if (end.outcome.ok() && end.exit_code == 0) return {};
   return "the script " + command.log + " failed: " +
          (!end.outcome.ok() ? end.outcome.text
-          : was_killed(end) ? "killed after " + format_duration(command.timeout)
-                            : "exit status " + std::to_string(end.exit_code) + ": " +
-                                  quote_output(brief(end.last_lines)));
+          : was_killed(end)
+              ? "killed after " + format_duration(command.timeout)
+              : "exit status " + std::to_string(end.exit_code) + ": " +
+                    (end.last_lines.empty() ? "no output" : quote_output(brief(end.last_lines))));
 }
 
 }  // namespace
@@ -582,8 +583,10 @@ void Capturer::recover() {
     if (marker.has_extension()) continue;
     TaskControl control;
     // The constructor refuses a capture that is in progress, and the destructor does the work.
-    (void)guarded(
-        [&] { const Capture leftover(*this, {marker.filename().string()}, {}, control); });
+    (void)guarded([&] {
+      const Capture leftover(*this, {marker.filename().string()}, {}, control,
+                             BlockJobs::backup_cleanup);
+    });
   }
   for (const InstanceName& name : hypervisor_.frozen_guests.list())
     (void)guarded([&] { thaw_recorded_guest(name); });
