@@ -12,7 +12,8 @@ namespace {
 // A VM keeps its name for life, and a copy gets another one, so the guest records whose ID it has.
 // Disks and backups of release 0.1.0 lack that record, but their /etc/hosts lists the VMs of the
 // original by name. Only a VM with a static address is certain to be in its own list. systemd
-// mounts an ID that it has just generated. The usual case starts no process.
+// mounts an ID that it has just generated. The usual case starts no process. The
+// arguments of renew_machine_id are a command that renews something else, and may be repeated.
 constexpr std::string_view renew_functions = R"sh(id_record=/var/lib/cierzo/machine-id
 is_listed_as_another_vm() {
   [ -n "$has_static_address" ] && [ ! -e $id_record ] &&
@@ -27,6 +28,7 @@ renew_machine_id() {
   { read -r id_owner recorded_id <$id_record; } 2>/dev/null
   [ "$id_owner $recorded_id" != "$vm_name $machine_id" ] || return 0
   if [ "$recorded_id" = "$machine_id" ] || is_listed_as_another_vm; then
+    "$@" || return 1
     machine_id=$(tr -d - </proc/sys/kernel/random/uuid) || return 1
     for id_file in /var/lib/dbus/machine-id /etc/machine-id; do
       [ -f $id_file ] && [ ! -h $id_file ] || continue
@@ -42,8 +44,12 @@ renew_machine_id() {
 
 // A standby has a new root disk. The file in /run keeps a repeated script from starting the roles
 // while the guest shuts down.
-constexpr std::string_view reboot_part = R"sh(if [ -z "$taking_over" ]; then
-  renew_machine_id || exit 1
+constexpr std::string_view reboot_part = R"sh(renew_host_keys() {
+  ! command -v ssh-keygen >/dev/null || [ ! -d /etc/ssh ] ||
+    { rm -f /etc/ssh/ssh_host_*_key /etc/ssh/ssh_host_*_key.pub && ssh-keygen -A >/dev/null; }
+}
+if [ -z "$taking_over" ]; then
+  renew_machine_id renew_host_keys || exit 1
   [ -z "$is_renewed" ] || : >/run/cierzo/reboot-due
   if [ -e /run/cierzo/reboot-due ]; then
     reboot
@@ -53,8 +59,9 @@ constexpr std::string_view reboot_part = R"sh(if [ -z "$taking_over" ]; then
 fi
 )sh";
 
-// A reboot would interrupt cloud-init's first boot. journald names its directory after the ID.
-constexpr std::string_view restart_systemd_part = R"sh(renew_machine_id
+// cloud-init renews the SSH host keys itself, and a reboot would interrupt its first boot. journald
+// names its directory after the ID.
+constexpr std::string_view restart_systemd_part = R"sh(renew_machine_id true
 if [ -n "$is_renewed" ] && [ -d /run/systemd/system ]; then
   systemctl daemon-reexec
   systemctl --no-block try-restart systemd-journald

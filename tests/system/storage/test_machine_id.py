@@ -25,6 +25,12 @@ mount --bind /data/etc /etc
 mount --bind /data/cierzo /var/lib/cierzo
 [ -e /etc/machine-id ] ||
   tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
+mkdir -p /etc/ssh && ssh-keygen -A
+"""
+KEYGEN = """\
+#!/bin/sh
+key=/etc/ssh/ssh_host_ed25519_key
+[ -e $key ] || cat /proc/sys/kernel/random/uuid >$key
 """
 
 
@@ -34,7 +40,8 @@ def host_with_a_vm():
         cluster.form()
         file = cluster.images / "kept.qcow2"
         image.add_to_mini(cluster.images, file,
-                          {"/etc/boot.d/keep": KEEP_FILES}, "")
+                          {"/etc/boot.d/keep": KEEP_FILES,
+                           "/usr/bin/ssh-keygen": KEYGEN}, "")
         agentctl(cluster, "image", "import", "--sidecar", file)
         apply(cluster, "wiki")
         backups.add_repository(cluster, "nas", cluster.directory / "nas")
@@ -67,6 +74,10 @@ def test_copies_start_their_services_with_new_ids(cluster):
         inherited, own = seen_by_service(cluster, name)
         assert inherited == original and len(own) == 32 and own not in ids
         ids.add(own)
+    keys = {agentctl(cluster, "exec", name, "--", "cat",
+                     "/etc/ssh/ssh_host_ed25519_key")
+            for name in ("wiki", "cloned", "restored")}
+    assert len(keys) == 3
     agentctl(cluster, "restart", "restored")
     assert seen_by_service(cluster, "restored") == [original, own, own]
 
