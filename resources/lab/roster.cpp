@@ -99,6 +99,10 @@ std::string seat_as_hostname_part(const std::string& user) {
   return part;
 }
 
+bool is_plain_login(const std::string& user) {
+  return seat_as_hostname_part(user) == user && !manifests::is_digit(user.front());
+}
+
 std::string account_of(const std::string& user) {
   return manifests::consists_of(user, manifests::decimal_digits) ? "u" + user : user;
 }

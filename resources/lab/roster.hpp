@@ -34,8 +34,10 @@ struct RosterLine {
 // True if the field is meant as an SSH key, which need not be valid.
 [[nodiscard]] bool resembles_ssh_key(std::string_view field);
 
-// Returns "ana-diaz" for "Ana.Diaz". Below this format level, a user must already have that form.
+// Returns "ana-diaz" for "Ana.Diaz".
 [[nodiscard]] std::string seat_as_hostname_part(const std::string& user);
+// True if a valid user has that form, and begins with a letter. Any other needs this format level.
+[[nodiscard]] bool is_plain_login(const std::string& user);
 inline constexpr std::uint32_t free_logins_level = 2;
 
 // Returns the user's account in the guest. Linux takes a name of digits for a UID, so the account

@@ -32,15 +32,15 @@ std::size_t find_column(const CsvRow& row, std::initializer_list<std::string_vie
 Header read_header(std::string_view text, std::size_t at) {
   const std::string_view separators = find_csv_separator(text, at);
   const CsvRow row = read_csv_row(text, at, separators);
-  return {
-      separators,
-      row,
-      find_column(row, {"user", "username", "login", "loginname", "loginid", "account",
-                        "accountname", "netid", "userid", "uid", "usuario"}),
-      find_column(row, {"fullname", "displayname", "realname", "name", "studentname", "nombre"}),
-      find_column(row, {"firstname", "first", "givenname"}),
-      find_column(row, {"lastname", "last", "surname", "familyname"}),
-      find_column(row, {"sshkey", "sshpublickey", "publickey", "pubkey", "key"})};
+  return {separators,
+          row,
+          find_column(row, {"user", "username", "login", "loginname", "loginid", "sisloginid",
+                            "accountname", "netid", "usuario"}),
+          find_column(row, {"fullname", "displayname", "realname", "name", "studentname", "nombre",
+                            "nombrecompleto"}),
+          find_column(row, {"firstname", "first", "givenname", "forename"}),
+          find_column(row, {"lastname", "last", "surname", "familyname"}),
+          find_column(row, {"sshkey", "sshpublickey", "publickey", "pubkey", "key"})};
 }
 
 // True if the field has only words of column names, as "E-Mail Address" or "student_id" do.
@@ -84,7 +84,8 @@ std::optional<Header> find_header(std::string_view text) {
     const bool has_columns = header.row.fields.size() > 1;
     if (is_header(header, text, at) && (above == 0 || (has_columns && header.user != no_column)))
       return header;
-    if (has_columns && parse_roster_line(line_at(text, at)).error.empty()) break;
+    const RosterLine line = parse_roster_line(line_at(text, at));
+    if (line.error.empty() && (has_columns || is_plain_login(line.seat.user))) break;
     at = find_csv_row(text, header.row.end);
   }
   return std::nullopt;
@@ -95,7 +96,9 @@ RosterLine read_seat(const Header& header, const CsvRow& row) {
   const std::size_t user = header.user == no_column ? 0 : header.user;
   const bool has_parts =
       header.last != no_column && column_name(header.row.field(header.name)) != "fullname";
-  CsvField name = header.name == user ? CsvField{} : row.field(header.name);
+  const std::size_t named =
+      header.name == no_column ? find_column(header.row, {"student", "participant"}) : header.name;
+  CsvField name = named == user ? CsvField{} : row.field(named);
   if (header.first != no_column && (has_parts || name.text.empty())) name = row.field(header.first);
   if (has_parts) name.text = trimmed(name.text + " " + row.field(header.last).text);
   // A line can leave out the name, and a column of keys can have any heading.
@@ -111,10 +114,36 @@ RosterLine read_seat(const Header& header, const CsvRow& row) {
   return make_seat(row.field(user), name, key);
 }
 
+// Returns why the first column may not have the logins, or null.
+const char* find_doubt(const std::optional<Header>& header, const std::vector<RosterLine>& lines) {
+  const auto is_capitalized = [](const RosterLine& line) {
+    return !line.seat.user.empty() && manifests::is_upper(line.seat.user.front());
+  };
+  if (!header) {
+    return lines.size() > 1 && lines.front().error.empty() && is_capitalized(lines.front()) &&
+                   std::ranges::count_if(lines, is_capitalized) == 1
+               ? "this line can be a header or a user; begin with a header whose column of logins "
+                 "is named `user`"
+               : nullptr;
+  }
+  if (header->user != no_column) return nullptr;
+  const std::size_t other = find_column(header->row, {"uid", "userid", "account"});
+  const auto is_unusual = [](const RosterLine& line) {
+    return line.error.empty() && !is_plain_login(line.seat.user);
+  };
+  const bool has_names_first =
+      header->first == 0 || header->last == 0 || (header->name == 0 && header->last != no_column);
+  return other != 0 &&
+                 (has_names_first || other != no_column || std::ranges::any_of(lines, is_unusual))
+             ? "the header has no column of user names; name that column `user`"
+             : nullptr;
+}
+
 // True for a seat that could also be column names, such as "student" or "alumno,correo".
 bool resembles_header(const Seat& seat) {
   return seat.ssh_key.empty() &&
-         (is_column_name({seat.user}) || is_column_name({seat.full_name}) ||
+         (manifests::is_upper(seat.user.front()) || is_column_name({seat.user}) ||
+          is_column_name({seat.full_name}) ||
           manifests::consists_of(seat.full_name, "abcdefghijklmnopqrstuvwxyz_- "));
 }
 
@@ -125,11 +154,6 @@ RosterFile read_roster_file(std::string_view text) {
     return {{{{}, parse_roster_line("PRIVATE KEY").error, text.rfind('\n', key) + 1}}};
   const std::optional<Header> header = find_header(text);
   RosterFile file{.warning_offset = find_csv_row(text, 0)};
-  if (header && header->user == no_column && (header->first == 0 || header->last != no_column)) {
-    return {{{{},
-              "the header has no column of user names; name that column `user`",
-              header->row.field(0).offset}}};
-  }
   const bool has_columns = header && header->row.fields.size() > 1;
   for (std::size_t at = header ? header->row.end : 0;
        (at = find_csv_row(text, at)) < text.size();) {
@@ -143,6 +167,8 @@ RosterFile read_roster_file(std::string_view text) {
       at += line_at(text, at).size();
     }
   }
+  if (const char* doubt = find_doubt(header, file.lines))
+    return {{{{}, doubt, file.warning_offset}}};
   if (header && !has_columns) {
     file.warning = "this line is taken for a header, not a user";
   } else if (!header && !file.lines.empty() && file.lines.front().error.empty() &&

@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 
-#include "manifests/ascii.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -45,8 +44,7 @@ std::vector<Seat> seats_of(const Resource& lab) {
 
 std::string find_free_login(const Resource& lab) {
   for (const Seat& seat : seats_of(lab)) {
-    if (seat_as_hostname_part(seat.user) != seat.user || manifests::is_digit(seat.user.front()))
-      return seat.user;
+    if (!is_plain_login(seat.user)) return seat.user;
   }
   return {};
 }

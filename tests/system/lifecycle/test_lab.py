@@ -172,6 +172,17 @@ def test_reset_gives_one_seat_a_new_disk_and_keeps_its_login(cluster):
         assert samples.instances(cluster, "class")[name]["incarnation"] == rows[name]["incarnation"]
 
 
+def test_logins_of_a_spreadsheet_work(cluster):
+    samples.write(cluster, "guests.csv",
+                  "\ufeffName;Login;Group\r\nDíaz, Ana;Ana.Diaz;1\r\nBo;123456;2\r\n")
+    samples.apply(cluster, cluster.host(3), MANIFEST.replace("class:", "guests:")
+                  .replace("students", "guests").replace("10.77.6.", "10.77.8."))
+    rows = read_cards(cluster, cluster.host(3), "guests")
+    assert [ssh(cluster, row, "whoami") for row in rows] == ["u123456", "Ana.Diaz"]
+    assert ctl(cluster, "exec", "--as-user", "guests-vm-123456", "--", "whoami").strip() == "u123456"
+    ctl(cluster, "delete", "guests", "--purge", "--yes")
+
+
 def test_isolation_survives_live_migration_and_the_loss_of_a_host(cluster):
     placed = list(hosts(cluster).values())
     source = cluster.host(min(placed, key=placed.count))
