@@ -121,11 +121,22 @@ class TraceReader {
   void choose_columns(const CsvRow& header, const CsvRow& first, const std::string& metric) {
     static constexpr std::string_view times[] = {"second", "seconds",   "sec",     "s",    "t",
                                                  "time",   "timestamp", "elapsed", "epoch"};
+    static constexpr std::string_view other_units[] = {
+        "ms",      "millisecond", "milliseconds", "min", "minute",
+        "minutes", "hour",        "hours",        "day", "days"};
     std::vector<std::size_t> named, numeric;
+    if (header.fields.size() > 2 &&
+        std::ranges::none_of(header.fields, [](const CsvField& heading) {
+          return std::ranges::contains(times, column_name(heading));
+        }))
+      return fail(header.field(0).offset, "the header", "name the column of times `second`");
     for (const auto [index, heading] : std::views::enumerate(header.fields) | std::views::reverse) {
       if (std::ranges::contains(times, column_name(heading)))
         second_column_ = static_cast<std::size_t>(index);
     }
+    if (const CsvField time = header.field(second_column_);
+        std::ranges::contains(other_units, column_name(time)))
+      return fail(time.offset, "the header", "the times must be in seconds");
     for (std::size_t column = 0; column < std::max<std::size_t>(2, header.fields.size());
          ++column) {
       if (column == second_column_) continue;
@@ -138,6 +149,7 @@ class TraceReader {
     const std::vector<std::size_t>& candidates = named.empty() ? numeric : named;
     if (candidates.size() == 1) {
       value_column_ = candidates.front();
+      is_only_number_ = named.empty();
     } else {
       fail(header.field(0).offset, "the header", "name the column to replay `value`");
     }
@@ -148,6 +160,9 @@ class TraceReader {
       return fail(row.field(0).offset, "a line",
                   "must be SECOND,VALUE, or have the columns of a header");
     }
+    if (is_only_number_ && std::ranges::count_if(row.fields, is_number) > 2)
+      return fail(row.field(0).offset, "a line",
+                  "has several values; in the header, name one `value`");
     const CsvField time = row.field(second_column_);
     const double second = number(time, "the second", 0, 1e11);
     const double value = number(row.field(value_column_), "the value", 0, 1e15);
@@ -201,6 +216,7 @@ class TraceReader {
   Trace trace_;
   std::size_t line_begin_ = 0;  // The offsets of an SWF line count from here.
   std::size_t second_column_ = 0, value_column_ = 1;
+  bool is_only_number_ = false;      // The value column was chosen because the others have text.
   bool has_decimal_commas_ = false;  // A point can then be a thousands separator.
   bool ok_ = true;
 };

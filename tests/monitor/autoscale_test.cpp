@@ -258,6 +258,9 @@ TEST(Trace, IsReadByItsHeader) {
   }
   EXPECT_EQ(trace_error("second,a,b\n0,1,2\n"),
             "t:1:1: the header: name the column to replay `value`");
+  EXPECT_TRUE(trace_error("second,hits,errors\n0,NA,0\n60,9,1\n").contains("has several values"));
+  EXPECT_TRUE(trace_error("minute,hits\n0,5\n1,5\n").contains("must be in seconds"));
+  EXPECT_TRUE(trace_error("id,ts,value\n1,0,5\n2,60,5\n").contains("name the column of times"));
   EXPECT_TRUE(trace_error("0;1\n60;1.200\n").contains("'1.200' is ambiguous"));
   EXPECT_TRUE(trace_error("0,1\n60,\"1,200\"\n").contains("'1,200' is ambiguous"));
   EXPECT_TRUE(trace_error("0,1\n60,1,200\n").contains("must be SECOND,VALUE"));
