@@ -204,8 +204,12 @@ void report_blank_values(const YamlNode& node, const std::string& path, Severity
                          std::vector<Diagnostic>& diagnostics) {
   for (const YamlNode& child : node.children)
     report_blank_values(child, path, severity, diagnostics);
+  // A resource or a role can have such a name too.
   const bool lists_names =
-      is_one_of(path.substr(path.rfind('.') + 1), {"attributes", "outputs", "roles", "users"});
+      is_one_of(path.substr(path.rfind('.') + 1), {"attributes", "outputs", "roles", "users"}) &&
+      std::ranges::none_of(node.entries, [](const YamlEntry& entry) {
+        return is_one_of(entry.key, {"ensure", "ip", "ips", "image", "images"});
+      });
   for (const YamlEntry& entry : node.entries) {
     const std::string below = path.empty() ? entry.key : path + "." + entry.key;
     report_blank_values(entry.value, below, severity, diagnostics);

@@ -88,10 +88,11 @@ std::string restore_scalar(std::string_view scanned, bool has_escapes) {
   return with_latin_escapes_fixed(text);
 }
 
-std::string without_idle_tabs(std::string text) {
+std::string without_idle_tabs(std::string text, bool after_spaces) {
   for (std::size_t begin = 0; begin < text.size();) {
     const std::size_t first = std::min(text.find_first_not_of(" \t", begin), text.size());
-    if (first == text.size() || text[first] == '\n' || (text[first] == '#' && text[begin] == '\t'))
+    const bool is_blank = first == text.size() || text[first] == '\n';
+    if (text[begin] == '\t' ? is_blank || text[first] == '#' : is_blank && after_spaces)
       text.replace(begin, first - begin, first - begin, ' ');
     begin = std::min(text.find('\n', first), text.size()) + 1;
   }

@@ -14,8 +14,8 @@ namespace cierzo::manifests {
 // `has_escapes` is true if it is in double quotes.
 [[nodiscard]] std::string restore_scalar(std::string_view scanned, bool has_escapes);
 
-// Replaces the tabs of blank lines, and those before a comment at the start of a line, with spaces.
-// In a block scalar such a tab can be content, so this is only for a text that the scanner refuses.
-[[nodiscard]] std::string without_idle_tabs(std::string text);
+// Replaces the tabs of blank lines and of comments that begin with a tab with spaces. A line that
+// begins with a space can be content of a block scalar, so it changes only with `after_spaces`.
+[[nodiscard]] std::string without_idle_tabs(std::string text, bool after_spaces);
 
 }  // namespace cierzo::manifests

@@ -101,6 +101,7 @@ class TreeBuilder : public YAML::EventHandler {
     scalar.text = restore_scalar(value, tag == "!" && has_double_quotes(mark));
     if (tag == "!") check_quotes(mark);
     if (!scalar.quoted) check_lookalikes(scalar);
+    check_for_pyyaml(mark, scalar);
     if (value.contains('\0')) {
       report(scalar.at, "NUL character", "not allowed in a string");
       scalar.text.clear();
@@ -110,9 +111,10 @@ class TreeBuilder : public YAML::EventHandler {
   }
 
   void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
-                       YAML::EmitterStyle::value) override {
+                       YAML::EmitterStyle::value style) override {
     check_tag(mark, tag);
     open(node(YamlNode::Kind::sequence, mark), anchor);
+    open_.back().is_block = style == YAML::EmitterStyle::Block;
   }
   void OnSequenceEnd() override { close(); }
 
@@ -134,7 +136,7 @@ class TreeBuilder : public YAML::EventHandler {
     YamlNode node;
     YAML::anchor_t anchor{YAML::NullAnchor};
     std::set<std::string> keys{};  // A mapping's keys, to find duplicates.
-    bool is_block{false};          // It is a mapping without braces.
+    bool is_block{false};          // It has no brackets.
     bool key_read{false};          // The next event is the value of `key`.
     bool key_rejected{false};      // The value of `key` is dropped.
     bool merges{false};            // The value of `key` is merged, because the key is `<<`.
@@ -206,6 +208,18 @@ class TreeBuilder : public YAML::EventHandler {
     diagnostics_.back().severity = typos_;
   }
 
+  // cloud-init's parser refuses these forms, although YAML 1.2 allows them.
+  void check_for_pyyaml(const YAML::Mark& mark, const YamlNode& scalar) {
+    if (tree_.syntax_error) return;
+    const std::string_view before = source_.text().substr(0, static_cast<std::size_t>(mark.pos));
+    if (before.ends_with('\t')) {
+      tree_.syntax_error = error_at(scalar.at, "tab before a value", "use a space");
+    } else if (!scalar.quoted && scalar.text.contains('?') && !open_.empty() &&
+               !open_.back().is_block) {
+      tree_.syntax_error = error_at(scalar.at, "'?' in brackets", "quote the value");
+    }
+  }
+
   void count_copy(const Extent& extent, const Position& at) {
     aliased_.nodes += extent.nodes;
     aliased_.bytes += extent.bytes;
@@ -223,7 +237,7 @@ class TreeBuilder : public YAML::EventHandler {
     const std::string_view rest = source_.text().substr(
         std::min(source_.text().size(), static_cast<std::size_t>(std::max(0, mark.pos))));
     const char quote = rest.empty() ? '\0' : rest[0];
-    if (quote == '!') report(place(mark), "tag '!'", "tags are not supported; remove it");
+    if (quote == '!') report(place(mark), "tag '!'", "quote a value that begins with '!'");
     if (quote != '"' && quote != '\'') return;
     for (std::size_t i = 1; i < rest.size(); ++i) {
       if (quote == '"' && rest[i] == '\\') {
@@ -349,6 +363,12 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
     const std::size_t indent = std::min(line.find_first_not_of(" \t"), line.size());
     if (line.substr(0, indent).contains('\t'))
       return error_at(std::move(at), "tab in indentation", "indent with spaces");
+    // A key without a true space after its colon runs on into the next line.
+    const std::size_t previous = begin < 2 ? 0 : text.rfind('\n', begin - 2) + 1;
+    std::string hidden =
+        describe_lookalike_in(text.substr(previous, begin + line.size() - previous));
+    if (!hidden.empty())
+      return error_at(std::move(at), std::move(hidden), "retype this line and the one before");
   }
   // The rest of a message can quote a secret, such as the name of an alias.
   std::string advice = error.msg.substr(0, error.msg.find(": ")) +
@@ -363,6 +383,7 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
 
 // `text` is that of the source, or has its offsets. Sets `is_refused` if yaml-cpp refuses it.
 YamlTree scan(const Source& source, std::string text, Severity typos, bool& is_refused) {
+  is_refused = false;
   YamlTree tree;
   TreeBuilder builder(source, tree, typos);
   try {
@@ -396,14 +417,18 @@ YamlTree parse_yaml_documents(std::string_view text, std::string file_name, Seve
     tree.syntax_error = std::move(defect);
   } else {
     bool is_refused = false;
-    const std::string plain(source.text());
-    tree = scan(source, plain, typos, is_refused);
-    if (is_refused && without_idle_tabs(plain) != plain) {
+    std::string scanned(source.text());
+    tree = scan(source, scanned, typos, is_refused);
+    for (const bool after_spaces : {false, true}) {
+      const std::string changed = is_refused ? without_idle_tabs(scanned, after_spaces) : scanned;
+      if (std::exchange(scanned, changed) == changed) continue;
       std::optional<Diagnostic> for_others = std::move(tree.syntax_error);
-      tree = scan(source, without_idle_tabs(plain), typos, is_refused);
+      tree = scan(source, scanned, typos, is_refused);
       tree.syntax_error = std::move(for_others);  // cloud-init's parser refuses such tabs too.
     }
   }
+  if (const std::size_t tab = source.text().find("\n\t"); tab != text.npos && !tree.syntax_error)
+    tree.syntax_error = error_at(source.at(tab + 1), "tab in indentation", "indent with spaces");
   tree.root.at = source.whole_file();
   sort_and_truncate(tree.diagnostics);
   return tree;

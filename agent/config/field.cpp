@@ -98,7 +98,7 @@ std::optional<std::uint32_t> Field::number(std::uint32_t least, std::uint32_t mo
       "a whole number from " + std::to_string(least) + " to " + std::to_string(most);
   return parse<std::uint32_t>(wanted, [&](const std::string& given, auto& value) {
     const auto number = manifests::parse_number<std::uint32_t>(given);
-    const bool is_plain = !node_.quoted && (given.size() == 1 || given[0] != '0');
+    const bool is_plain = given.size() == 1 || given[0] != '0';
     if (number && is_plain && *number >= least && *number <= most) value = number;
   });
 }

@@ -17,7 +17,7 @@ constexpr std::size_t copied_max = 4 * text_max;
 constexpr std::size_t compared_max = 200;  // Limits the candidates for "did you mean".
 
 std::size_t weight_of(const Value& value) {
-  std::size_t weight = 16;
+  std::size_t weight = 16 + value.typed.size();
   if (const auto* text = value.get<std::string>()) weight += text->size();
   if (const auto* array = value.get<Array>()) {
     for (const Value& item : *array) weight += weight_of(item);
@@ -42,8 +42,9 @@ int depth_of(const Value& value) {
 }
 
 // Formats a value for string interpolation as Puppet does: undef is empty, and there are no quotes.
+// Unlike there, a number stays as it was typed.
 std::string interpolate(const Value& value) {
-  return to_line(value, {"", " => ", verbatim, verbatim});
+  return to_line(value, {"", " => ", verbatim, verbatim, as_typed});
 }
 
 std::string in_line(int line) { return "first on line " + std::to_string(line); }
@@ -140,7 +141,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
     push(Value{{}, at});
     return;
   }
-  push(Value{variable->value.data, at});
+  push(Value{variable->value.data, at, variable->value.typed});
 }
 
 void PuppetModel::append_variable(std::string_view name, std::size_t offset) {

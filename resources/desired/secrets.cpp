@@ -83,7 +83,9 @@ void keep_stored_line_ends(Resource& declared, Resource stored) {
   for (const auto& [key, secret] : secret_texts(declared)) {
     const std::string& text = secret.text.reveal();
     const auto found = known.find(key);
-    if (found == known.end() || !(secret.is_template || text.contains("-----BEGIN "))) continue;
+    const bool ignores_line_ends = secret.is_template || text.starts_with("#cloud-config") ||
+                                   (text.contains("-----BEGIN ") && !key.ends_with("user_data"));
+    if (found == known.end() || !ignores_line_ends) continue;
     const std::string& before = found->second.text.reveal();
     if (manifests::plain_text(before) == text) secret.replace(before);
   }

@@ -28,8 +28,8 @@ inline constexpr const char* stored_secret = "(stored secret)";
 [[nodiscard]] std::vector<std::string> restore_hidden_secrets(Resource& declared,
                                                               const Resource* before);
 
-// Keeps a stored template, certificate or key that differs only by CRLF or a byte order mark. Those
-// mean nothing there, and a change would restart the VM or its service.
+// Keeps a stored template, cloud-config, certificate or key that differs only by CRLF or a byte
+// order mark. Those mean nothing there, and a change would restart the VM or its service.
 void keep_stored_line_ends(Resource& declared, Resource stored);
 
 }  // namespace cierzo

@@ -104,9 +104,12 @@ class RecipeReader {
     }
     const std::vector<RecipeFile> files = read_files(node, "script");
     if (files.empty()) return;
-    auto text = manifests::decode_text(files.front().content, node.find("script")->text);
-    if (!text) return fields_.diagnostics.push_back(std::move(text.error()));
-    step.script = std::move(*text);
+    const std::string& bytes = files.front().content;
+    auto text = manifests::decode_text(bytes, node.find("script")->text);
+    // An installer is a script with a binary archive at its end.
+    if (!text && !bytes.starts_with("#!"))
+      return fields_.diagnostics.push_back(std::move(text.error()));
+    step.script = std::move(text).value_or(bytes);
     step.label = "script " + node.find("script")->text;
     if (step.script.empty())
       fields_.error(node.find("script")->at, "steps.script", "must be a file that is not empty");
@@ -156,6 +159,7 @@ class RecipeReader {
 RecipeRead read_recipe(std::string_view text, const std::string& file,
                        const TreeReader& read_tree) {
   manifests::YamlTree tree = manifests::parse_yaml_tree(text, file);
+  manifests::report_blank_values(tree.root, "", manifests::Severity::error, tree.diagnostics);
   if (tree.ok() && tree.root.kind != YamlNode::Kind::mapping) {
     tree.diagnostics.push_back(manifests::error_at(
         {file, 1, 1}, "recipe", "must be a mapping with the keys image, base and steps"));

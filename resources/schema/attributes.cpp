@@ -1,6 +1,7 @@
 #include "resources/schema/attributes.hpp"
 
 #include <algorithm>
+#include <functional>
 
 #include "manifests/ascii.hpp"
 #include "manifests/join.hpp"
@@ -41,12 +42,17 @@ std::string describe_valid_values(const AttributeType& attribute) {
 }
 
 std::optional<std::string> scalar_text(const Value& value) {
-  return value.typed.empty() ? canonical_text(value) : value.typed;
+  if (value.is_null() || value.is_collection()) return std::nullopt;
+  return to_line(value, {"", "", manifests::verbatim, manifests::verbatim, manifests::as_typed});
 }
 
 std::optional<std::string> canonical_text(const Value& value) {
   if (value.is_null() || value.is_collection() || value.is_ambiguous_number()) return std::nullopt;
-  return to_line(value, {"", "", manifests::verbatim, manifests::verbatim});
+  // `convert` quotes the integers that Puppet lacks, such as +5.
+  const auto* text = value.get<std::string>();
+  const Value quoted = text ? manifests::read_plain_scalar(*text) : Value{};
+  return to_line(quoted.get<std::int64_t>() ? quoted : value,
+                 {"", "", manifests::verbatim, manifests::verbatim});
 }
 
 std::optional<std::string> boolean_text(const Value& value) {
@@ -83,8 +89,9 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
     return std::to_string(*number);
   }
   const auto& choices = attribute.choices;
-  if (!choices.empty() && std::ranges::count(choices, *text) == 0) return std::nullopt;
-  return text;
+  if (choices.empty() || std::ranges::contains(choices, *text)) return text;
+  const auto same = canonical_text(value);  // False is the choice false.
+  return same && std::ranges::contains(choices, *same) ? same : std::nullopt;
 }
 
 std::string invalid_value(const Value& value, const AttributeType& attribute) {
@@ -124,9 +131,13 @@ std::optional<std::string> FieldReport::read_text(const std::string& file, const
   std::string reason;
   const auto bytes = read_file(file, reason);
   if (!bytes) {
-    const std::size_t dot = file.rfind('.');
-    const bool is_path = file.starts_with('/') || file.starts_with("./") ||
-                         file.starts_with("~/") || (dot != file.npos && file.size() - dot <= 5);
+    static constexpr std::string_view endings[] = {".cfg", ".conf", ".crt",  ".csv",
+                                                   ".key", ".pem",  ".pub",  ".sh",
+                                                   ".txt", ".xml",  ".yaml", ".yml"};
+    const bool is_path =
+        file.starts_with('/') || file.starts_with("./") || file.starts_with("~/") ||
+        (!file.contains(' ') &&
+         std::ranges::any_of(endings, std::bind_front(manifests::has_ending, file)));
     error(at, (is_path ? file : "must be the path of a file") + ": " + reason);
     return std::nullopt;
   }

@@ -55,7 +55,8 @@ bool names_key_file(std::string_view text) {
 void add_key(const std::string& key, const Position& at, const FieldReport& report,
              std::vector<std::string>& keys) {
   if (const auto why = key_error(key); !why.empty()) return report.error(at, std::string(why));
-  if (at.is_in_text() && !has_whole_ssh_key(key)) return report.error(at, damaged_key_error);
+  if (const auto damage = find_public_key_damage(key); at.is_in_text() && !damage.empty())
+    return report.error(at, damage);
   if (keys.size() == keys_max) return report.error(at, "at most 64 keys are allowed");
   keys.push_back(key);
 }
@@ -82,8 +83,8 @@ void add_key_lines(std::string_view text, Position at, bool is_file, const Field
 std::string read_user_data(const Value& value, const FileReader& read_file,
                            const FieldReport& report) {
   if (scalar_text(value) == stored_secret) return stored_secret;
-  const auto text =
-      read_secret_file(value, "must be the path of a file", read_file, report, ", not compressed");
+  const auto text = read_secret_file(value, "must be the path of a file", read_file, report,
+                                     "; it cannot be compressed");
   if (!text) return {};
   const std::string& path = *value.get<std::string>();
   if (text->size() > user_data_max) {
@@ -107,7 +108,7 @@ std::string read_private_key(const Value& value, const FileReader& read_file,
       read_secret_file(value, "must be the path of a file with a private key", read_file, report);
   if (!text) return {};
   if (text->starts_with(unencrypted_prefix) && text->size() <= key_max) {
-    if (value.at.is_in_text() && !text->contains("\n-----END OPENSSH PRIVATE KEY-----"))
+    if (value.at.is_in_text() && !is_whole_private_key(*text))
       report.error(value.at, *value.get<std::string>() + ": the key is cut off; copy it again");
     return *text;
   }

@@ -21,7 +21,9 @@ TypeRead read_type_with_text_scripts(const std::map<std::string, std::string>& f
   TypeRead read = read_type(files, directory, manifests::Severity::error);
   for (const auto& [name, content] : files) {
     const auto text = manifests::decode_text(content, directory + "/" + name);
-    const auto names_it = [&](const auto& other) { return other.second.contains(name); };
+    const auto names_it = [&](const auto& other) {
+      return other.second.contains(other.first == "type.yaml" ? name : "\n. ./" + name);
+    };
     if (text || name == "type.yaml" || std::ranges::none_of(files, names_it)) continue;
     read.diagnostics.push_back(text.error());
     read.type.reset();
@@ -53,7 +55,7 @@ std::map<std::string, std::string> read_type_directory(const std::string& direct
       error = entries->path().string() + ": cannot be read";
       return {};
     }
-    // A file that is no text may be a picture. It is an error only if another file names it.
+    // A file that is no text may be a picture. It is an error only for a script.
     files[name] = manifests::decode_text(content, name).value_or(content);
   }
   if (failed) {

@@ -12,6 +12,7 @@
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/runtime/clock.hpp"
+#include "manifests/lookalikes.hpp"
 #include "resources/backup/directory.hpp"
 #include "resources/backup/inventory.hpp"
 #include "resources/backup/policy.hpp"
@@ -279,7 +280,12 @@ void set_password(Context& context, const BackupOptions& options, api::Repositor
   if (!options.password_file.empty()) {
     const std::string text = read_input(context, options.password_file, password_bytes_max);
     // restic trims its own password files in the same way.
-    change.set_password(std::string(trimmed(text, " \t\r\n")));
+    change.set_password(std::string(trimmed(text, " \t\r\n\v\f")));
+    const std::string lookalike = manifests::describe_lookalike_around(change.password());
+    if (lookalike.starts_with("hidden")) {  // restic trims only some of these.
+      throw Refusal{exit_failed, options.password_file + ": " + lookalike + " around the password",
+                    "retype it or, if the repository has such a password, set RESTIC_PASSWORD"};
+    }
   } else if (const char* given = std::getenv("RESTIC_PASSWORD")) {
     change.set_password(given);
   } else {

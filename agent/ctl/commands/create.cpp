@@ -57,7 +57,8 @@ std::string read_own_keys(const Context& context) {
     for (std::string line; std::getline(lines, line);) {
       const bool is_plain =
           line.starts_with("ssh-") || line.starts_with("ecdsa-") || line.starts_with("sk-");
-      if (is_plain && has_whole_ssh_key(line) && !keys.contains(line)) keys += line + "\n";
+      if (is_plain && find_public_key_damage(line).empty() && !keys.contains(line))
+        keys += line + "\n";
     }
   }
   return keys;

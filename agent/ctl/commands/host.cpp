@@ -30,7 +30,9 @@ int run_host_change(Context& context, const HostOptions& options) {
             : "Replace " + change.name() + " with a new host?");
   }
   change.set_id(options.id);
-  if (options.zone) change.set_zone(is_off(*options.zone) ? "" : *options.zone);
+  // `no` can be the name of a zone.
+  if (options.zone)
+    change.set_zone(*options.zone == "off" || *options.zone == "false" ? "" : *options.zone);
   change.set_witness(options.witness);
   change.set_force(options.force);
   change.set_compromised(options.compromised);

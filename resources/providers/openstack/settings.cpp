@@ -46,11 +46,10 @@ std::optional<AccountError> read_entries(const AccountSource& source, const std:
                                          std::map<std::string, Account>& accounts) {
   const manifests::YamlTree tree = manifests::parse_yaml_tree(source.read(file), file);
   const YamlNode* clouds = tree.root.find("clouds");
-  // The parser's message could quote a password.
   if (!tree.ok() || !clouds) {
     return AccountError{
-        (tree.ok() ? file : to_string(tree.diagnostics.front().at)) +
-            ": expected YAML with the key `clouds`",
+        tree.ok() ? file + ": expected YAML with the key `clouds`"
+                  : to_string(tree.diagnostics.front()),
         "put passwords in quotes; if this is an openrc file, source it and omit --credentials"};
   }
   for (const manifests::YamlEntry& cloud : clouds->entries) {

@@ -146,8 +146,8 @@ class LabReader {
   void add_seat(const RosterLine& line, const Position& at) {
     if (!line.error.empty()) return error(at, "roster", line.error);
     const auto& [user, full_name, key] = line.seat;
-    if (!key.empty() && at.is_in_text() && !has_whole_ssh_key(key))
-      return error(at, "roster", damaged_key_error);
+    const std::string damage = key.empty() || !at.is_in_text() ? "" : find_public_key_damage(key);
+    if (!damage.empty()) return error(at, "roster", damage);
     const auto [first, added] = user_by_vm_.emplace(seat_as_hostname_part(user), user);
     if (added) {
       seat_at_.emplace(user, at);

@@ -335,7 +335,7 @@ TEST(Config, all_errors_are_reported_with_their_positions) {
       errors_of("host: {id: 0, name: -x}\n"
                 "secret_key_file: secret.key\n"
                 "lisen: 10.77.0.11\n"
-                "capacity: {memory: much, cpus: '2'}\n"
+                "capacity: {memory: much, cpus: two}\n"
                 "timing: {leader_lease: 500}\n"
                 "virtualization: kmv\n" +
                 std::string("hosts:\n") + host_line(1)),
@@ -346,7 +346,7 @@ TEST(Config, all_errors_are_reported_with_their_positions) {
       "agentd.yaml:3:1: lisen: unknown key; did you mean 'listen'?\n"
       "agentd.yaml:4:20: capacity.memory: must be a size with a unit, such as 512M or 2 GiB, "
       "got 'much'\n"
-      "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got '2'\n"
+      "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got 'two'\n"
       "agentd.yaml:5:24: timing.leader_lease: must be a duration with a unit, such as 100ms, 2s "
       "or 1m, got '500'\n"
       "agentd.yaml:6:17: virtualization: unknown value 'kmv'; did you mean 'kvm'? "

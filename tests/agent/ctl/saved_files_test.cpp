@@ -18,7 +18,8 @@ constexpr const char* mark = "\xEF\xBB\xBF";
 constexpr const char* public_key =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ a@b";
 constexpr const char* private_key =
-    "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU\n"
+    "-----BEGIN OPENSSH PRIVATE KEY-----\n"
+    "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAAXAAAAABcw==\n"
     "-----END OPENSSH PRIVATE KEY-----\n";
 
 std::string with_crlf(const std::string& text) {
@@ -113,6 +114,8 @@ TEST_F(SavedFiles, ABackupPasswordIsWhatResticReadsFromItsFile) {
   };
   ASSERT_EQ(add(std::string(mark) + "correct horse\r\n"), 0) << err_;
   EXPECT_TRUE(last_request().body.contains("\"correct horse\"")) << last_request().body;
+  EXPECT_EQ(add("correct horse\u00a0\n"), exit_failed);
+  EXPECT_TRUE(err_.contains("U+00A0")) << err_;
   for (const std::string& other : {as_utf16("correct horse\r\n"), std::string("caf\xe9 horse")}) {
     EXPECT_EQ(add(other), exit_failed);
     EXPECT_TRUE(err_.contains("save the file as UTF-8") && !err_.contains("horse")) << err_;
@@ -128,6 +131,7 @@ TEST_F(SavedFiles, OtherEncodingsAndLineEndsAreNamed) {
   file("k.pub", as_utf16(public_key));
   expect_refusal(with_key_file("k.pub"), "save the file as UTF-8");
   file("types/farm/type.yaml", "type: farm\nroles: {head: {count: 1, start: run-it}}\n");
+  file("types/farm/README.md", "![](logo.png)\n");
   file("types/farm/logo.png", "\x89PNG");
   file("types/farm/run-it", "true\n");
   const std::string farm = "farm: {d: {ensure: running, head: [10.0.3.1, a]}}\n";
@@ -148,6 +152,19 @@ TEST_F(SavedFiles, AStringIsWhatWasTyped) {
     const std::string puppet = out_;
     EXPECT_EQ(sent(puppet, "m.pp").resources.at(0).secrets["database_password"].reveal(), typed);
   }
+  const Resource puppet =
+      sent(
+          "$v = 1.10 $p = '+5' generic { 'g': ensure => running, priority => $p, "
+          "machine_version => $v, vm => ['10.0.0.1', \"a-${v}\"] }",
+          "m.pp")
+          .resources.at(0);
+  EXPECT_EQ(puppet.machine_version + " " + puppet.role({"vm"}).slots.at(0).image, "1.10 a-1.10");
+  EXPECT_EQ(puppet.priority, 5);
+  file("types/farm/type.yaml",
+       "type: farm\nroles: {head: {count: 1}}\n"
+       "attributes: {debug: {choices: [true, false, auto], default: False}}\n");
+  EXPECT_EQ(resource("farm: {d: {ensure: running, head: [10.0.3.1, a]}}").attributes["debug"],
+            "false");
   const Resource vm =
       resource(wiki("    machine_version: 2.10\n    priority: 0x10\n"
                     "    volumes: {a: {size: 1G, serial: 12E45}}\n"));
@@ -165,6 +182,7 @@ TEST_F(SavedFiles, ANumberWithALeadingZeroIsRefusedOnlyAsANumber) {
 TEST_F(SavedFiles, AKeyNeedsAValue) {
   expect_refusal(wiki("    backup:\n"), "m.yaml:5:5: generic.wiki.backup: has no value");
   expect_refusal(wiki("    backup:\n    nullable: 1\n"), "wiki.backup: has no value");
+  expect_refusal("generic: {users: {ensure: running, backup: }}", "users.backup: has no value");
   expect_refusal(wiki("    protected\n"), "line without ':'");
   expect_refusal(wiki("", "ip: 10.0.0.1, image: a, stateful"), "vm.stateful: has no value");
   expect_refusal(wiki("", "ip: 10.0.0.1, image:a"), "add a space after ':'");
@@ -196,9 +214,12 @@ TEST_F(SavedFiles, ADamagedKeyIsRefusedWithItsCause) {
     expect_refusal(with_key_file(damaged), "cut off or damaged");
   }
   expect_refusal(lab("ana," + key.substr(0, 76) + "\n"), "cut off or damaged");
+  expect_refusal(with_key_file(key + key), "two SSH keys on one line");
+  file("k.pub", key + "\n" + mark + key + "\n");
+  expect_refusal(with_key_file("k.pub"), "hidden space U+FEFF before an SSH key");
   file("k.pub", "---- BEGIN SSH2 PUBLIC KEY ----\nAAAAC3NzaC1lZDI1NTE5\n");
   expect_refusal(with_key_file("k.pub"), "ssh-keygen -i");
-  file("id", std::string(private_key).substr(0, 68));
+  file("id", std::string(private_key).erase(72, 8));
   expect_refusal(wiki("    guest_setup: image\n    channel: ssh\n    ssh_key: id\n"), "cut off");
   EXPECT_EQ(resource(with_key_file("|\n      " + key + "\n      " + key + "2")).cloud_init.ssh_keys,
             (std::vector{key, key + "2"}));
@@ -230,6 +251,10 @@ TEST_F(SavedFiles, OrdinaryYamlGivesTheSameResource) {
             check("health_check: {http: {path: '/health?full=1&x=?'}}"));
   EXPECT_EQ(check("allow_partial: yes, health_check: {ping: Yes}"),
             check("allow_partial: true, health_check: {ping: true}"));
+  const std::string script =
+      "    pc:\n      ip: 10.0.0.2\n      image: a\n      start: |\n        a\n        \t\n        "
+      "b\n";
+  EXPECT_EQ(sent(wiki("    freeze: no\n\t\n" + script)).types, sent(wiki(script)).types);
   expect_refusal(wiki("    root_password: @hunter2\n"), "Quote a value");
   expect_refusal(wiki("    root_password: !hunter2\n"), "quote a value");
   EXPECT_FALSE(err_.contains("hunter2")) << err_;
@@ -258,7 +283,8 @@ TEST_F(SavedFiles, APathCanBeginAtTheHomeDirectory) {
   ::setenv("HOME", home.c_str(), 1);
   EXPECT_EQ(status, 0) << err_;
   expect_refusal(with_key_file("keys/ana.pub"), "keys/ana.pub: No such file");
-  expect_refusal(wiki("    guest_setup: cloud-init\n    user_data: hunter2\n"), "must be the path");
+  expect_refusal(wiki("    guest_setup: cloud-init\n    user_data: curl -u a:hunter2 x.org\n"),
+                 "must be the path");
   EXPECT_FALSE(err_.contains("hunter2")) << err_;
 }
 
@@ -283,6 +309,13 @@ TEST_F(SavedFiles, ARosterIsReadByItsHeader) {
   EXPECT_EQ(roster("test,User\n"), "test,User");
   EXPECT_EQ(roster(std::format("alumno,key\nana,{}\n", public_key)),
             std::format("ana,{}", public_key));
+  EXPECT_EQ(roster("user,student\nana,Ana\n"), "ana,Ana");
+  EXPECT_EQ(roster("student,surname\nana,Diaz\n"), "ana,Diaz");
+  for (const char* text :
+       {"ID,Name\n1,ana\n", "Name,Student ID\nAna,123456\n", "name,uid\nana,1001\n"})
+    expect_refusal(lab(text), "no column of user names");
+  for (const char* text : {"Alumno,Correo\nana,a@x\n", "Nr,Alumno\n1,ana\n2,ben\n"})
+    expect_refusal(lab(text), "can be a header or a user");
   expect_refusal(lab("first,last\nana,diaz\n"), "no column of user names");
   expect_refusal(lab("name,user\nDiaz, Ana,adiaz\n"), "more fields than the header");
   expect_refusal(lab("user,name\nana,\"Ana\nben,\"Ben\"\n"), "r.csv:2:5: lab.l.roster: a quote");
@@ -311,6 +344,10 @@ TEST_F(SavedFiles, InputPastALimitIsRefusedBeforeItIsExpanded) {
   expect_refusal("x-s: &s " + std::string(100'000, 'x') + "\nx-l: [" +
                      repeated(20'000, [](int) { return "*s,"; }) + "]\n",
                  "aliases expand to more than 16 MiB in total");
+  EXPECT_EQ(plan(file("m.pp", "$a = 1." + std::string(100'000, '0') + " $b = [" +
+                                  repeated(25'000, [](int) { return "$a,"; }) + "]")),
+            exit_usage);
+  EXPECT_FALSE(err_.contains("no resource is declared")) << err_;
   expect_refusal("x-l: " + repeated(28, [](int i) { return std::format("&a{} [", i); }) +
                      repeated(10'000, [](int) { return "1,"; }) + std::string(28, ']'),
                  "more than 100000 values");

@@ -16,7 +16,8 @@ using Lines = std::vector<std::string>;
 
 const std::map<std::string, std::string> files = {
     {"/key",
-     "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"
+     "-----BEGIN OPENSSH PRIVATE KEY-----\n"
+     "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAAXAAAAABcw==\n"
      "-----END OPENSSH PRIVATE KEY-----\n"},
     {"/data", "#cloud-config\n"}};
 

@@ -57,9 +57,9 @@ Lines messages_for_cloud_config(const std::string& text) {
 }
 
 TEST(Seed, UserDataThatIsRefusedGetsTheTrueCause) {
-  EXPECT_EQ(
-      messages_for_user_data("\x1f\x8b\x08"),
-      Lines{"/data:1:2: web.a.user_data: invalid UTF-8: save the file as UTF-8, not compressed"});
+  EXPECT_EQ(messages_for_user_data("\x1f\x8b\x08"),
+            Lines{"/data:1:2: web.a.user_data: invalid UTF-8: save the file as UTF-8; it cannot be "
+                  "compressed"});
   EXPECT_EQ(messages_for_user_data("\n#Cloud-Config\n- nginx\n"),
             Lines{"/data:3:1: web.a.user_data: cloud-init would ignore this file: it must have "
                   "'key: value' lines"});
@@ -85,6 +85,21 @@ TEST(Seed, AMisspelledKeyOfACloudConfigIsAWarning) {
                    "mean 'packages'?",
                    "/data:4:1: warning: web.a.user_data: cloud-init ignores 'runCmd'; did you mean "
                    "'runcmd'?"}));
+}
+
+TEST(Seed, YamlThatCloudInitCannotReadIsRefused) {
+  for (const auto& [text, cause] : std::map<std::string, std::string>{
+           {"packages: [git]\n\t\nruncmd: [ls]\n", "tab in indentation: indent with spaces"},
+           {"packages:\tgit\n", "tab before a value: use a space"},
+           {"runcmd:\n  - [wget, http://x/a?b=1]\n", "'?' in brackets: quote the value"},
+           {"runcmd: [ls]\n---\n", "second document"}}) {
+    const Lines messages = messages_for_user_data("#cloud-config\n" + text);
+    ASSERT_EQ(messages.size(), 1U) << text;
+    EXPECT_TRUE(messages[0].contains("would ignore this file: " + cause)) << messages[0];
+  }
+  EXPECT_EQ(messages_for_user_data(
+                "#cloud-config\nruncmd:\n  - wget http://x/a?b\n  - |\n    a\n    \tb\n"),
+            Lines{});
 }
 
 TEST(Seed, KeysThatWouldReachNoUserAreAWarning) {
@@ -211,7 +226,8 @@ TEST(Seed, PassesUserDataAndKeysUnchanged) {
 // ---- channel: ssh
 
 const std::string open_key =
-    "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"
+    "-----BEGIN OPENSSH PRIVATE KEY-----\n"
+    "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAAXAAAAABcw==\n"
     "-----END OPENSSH PRIVATE KEY-----\n";
 
 Read read_with(const std::string& attributes) {

@@ -21,8 +21,9 @@ using Lines = std::vector<std::string>;
 const std::map<std::string, std::string> files = {
     {"/user-data", "#cloud-config\npassword: hunter2\n"},
     {"/key",
-     "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUhunter2\n"
-     "-----END OPENSSH PRIVATE KEY-----\n"},
+     "-----BEGIN OPENSSH PRIVATE KEY-----\n"
+     "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAAXAAAAABcw==\n"
+     "-----END OPENSSH PRIVATE KEY-----\nhunter2\n"},
     {"/plain.xml", "<domain>\n  <name><%= vm[:name] %></name>\n</domain>\n"},
     {"/vnc.xml", "<domain><devices><graphics type='vnc' passwd = \"hunter2\"/></devices></domain>"},
     {"/ip.yaml", "--- \n:head: 10.0.0.10\n:compute:\n- 10.0.0.11\n- 10.0.0.13\n"},

@@ -1,0 +1,4 @@
+web:
+  a:
+    ensure: running
+    vm_mem: 1G
