@@ -1,7 +1,6 @@
 #include "manifests/lookalikes.hpp"
 
 #include <fmt/core.h>
-#include <utf8.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -12,11 +11,6 @@
 namespace cierzo::manifests {
 namespace {
 
-// Returns 0 unless the text begins with a valid character.
-std::uint32_t first_code(std::string_view text) {
-  return utf8_length(text) == 0 ? 0 : utf8::peek_next(text.begin(), text.end());
-}
-
 // Spaces other than U+0020, and marks without a width.
 bool is_hidden(std::uint32_t code) {
   return code == 0xa0 || code == 0xad || (code >= 0x2000 && code <= 0x200f) ||
@@ -25,7 +19,7 @@ bool is_hidden(std::uint32_t code) {
 }
 
 std::string describe_hidden(std::string_view rest) {
-  const std::uint32_t code = first_code(rest);
+  const std::uint32_t code = first_code_point(rest);
   return is_hidden(code) ? fmt::format("hidden space U+{:04X}", code) : "";
 }
 
@@ -35,7 +29,7 @@ std::string reveal_hidden_characters(std::string_view text) {
   std::string shown;
   while (!text.empty()) {
     const std::size_t length = std::max<std::size_t>(1, utf8_length(text));
-    const std::uint32_t code = first_code(text);
+    const std::uint32_t code = first_code_point(text);
     shown += is_hidden(code) ? fmt::format("<U+{:04X}>", code) : text.substr(0, length);
     text.remove_prefix(length);
   }
@@ -43,7 +37,7 @@ std::string reveal_hidden_characters(std::string_view text) {
 }
 
 std::string describe_lookalike_around(std::string_view text) {
-  if (const std::uint32_t code = first_code(text); code >= 0x2018 && code <= 0x201f)
+  if (const std::uint32_t code = first_code_point(text); code >= 0x2018 && code <= 0x201f)
     return "curly quotes";
   if (std::string first = describe_hidden(text); !first.empty()) return first;
   const auto last = std::ranges::find_last_if(text, begins_character);

@@ -24,6 +24,10 @@ std::size_t utf8_length(std::string_view bytes) {
   return 0;
 }
 
+std::uint32_t first_code_point(std::string_view bytes) {
+  return utf8_length(bytes) == 0 ? 0 : utf8::peek_next(bytes.begin(), bytes.end());
+}
+
 bool append_utf8(std::string& text, unsigned long code_point) {
   const bool is_surrogate = code_point >= 0xd800 && code_point <= 0xdfff;
   if (code_point == 0 || code_point > 0x10ffff || is_surrogate) return false;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -20,6 +21,9 @@ namespace cierzo::manifests {
 
 // Returns the length in bytes of the first character, or 0 if it is invalid or missing.
 [[nodiscard]] std::size_t utf8_length(std::string_view bytes);
+
+// Returns 0 unless the text begins with a valid character.
+[[nodiscard]] std::uint32_t first_code_point(std::string_view bytes);
 
 // Appends one code point. Returns false, and appends nothing, for NUL and for an invalid one.
 [[nodiscard]] bool append_utf8(std::string& text, unsigned long code_point);
