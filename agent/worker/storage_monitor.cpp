@@ -164,7 +164,7 @@ std::vector<RetainedDisk> StorageMonitor::retained_with_expiry(const DiskInvento
 }
 
 void StorageMonitor::set_retention_period(Duration period) {
-  policy_.period = period;
+  if (std::exchange(policy_.period, period) < period) expired_.clear();
   timers_.set_period(period);
 }
 
