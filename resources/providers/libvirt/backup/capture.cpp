@@ -407,11 +407,19 @@ class Capturer::Capture final : public DiskCapture {
            ". To see whether it is still frozen, run: agentctl describe " + name_.value);
   }
 
+  // The marker gets its time from the clock that measures its age, not from its file system's.
+  void begin_freeze_time() const {
+    std::error_code ignored;  // The time of its last write then counts.
+    std::filesystem::last_write_time(owner_.marker_path(name_),
+                                     std::filesystem::file_time_type::clock::now(), ignored);
+  }
+
   // Returns why the guest is not frozen, or an empty string.
   std::string freeze(const DomainFound& domain) {
     hypervisor_.frozen_guests.note_freeze(name_);
     marker_.thaw = true;
     marker_.write(owner_.marker_path(name_));
+    begin_freeze_time();
     send_to_watchdog("frozen\n");
     return await_freezer(&Freezer::freeze, domain, "freeze");
   }
@@ -419,9 +427,7 @@ class Capturer::Capture final : public DiskCapture {
   // Returns why the freeze may not have lasted until now, or an empty string.
   std::string thaw(const DomainFound& domain) {
     if (!marker_.thaw) return {};
-    std::error_code ignored;  // The thaw then has only the rest of the freeze's time.
-    std::filesystem::last_write_time(owner_.marker_path(name_),
-                                     std::filesystem::file_time_type::clock::now(), ignored);
+    begin_freeze_time();
     std::string error = await_freezer(&Freezer::thaw, domain, "thaw");
     if (!error.empty() && !owner_.freezer_.try_thaw(domain)) refuse_unanswered("thaw");
     hypervisor_.frozen_guests.note_thaw(name_);
