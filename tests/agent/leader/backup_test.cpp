@@ -633,7 +633,8 @@ TEST_F(BackupJobs, AUsersBackupIsRepeatedAfterTheSyncThatHasCanceledIt) {
   EXPECT_EQ(job.state(), jobs::SUCCEEDED) << job.message();
   ASSERT_EQ(started(jobs::BACKUP), 4);
   EXPECT_NE(job.backup().id(), started_.front().backup());
-  EXPECT_EQ(job.backup().id(), started_.back().backup());
+  EXPECT_EQ(job.backup().id(),
+            std::ranges::find_last(started_, jobs::BACKUP, &jobs::Task::kind).front().backup());
   EXPECT_TRUE(hooks_.empty());
 }
 
