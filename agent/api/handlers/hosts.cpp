@@ -106,7 +106,12 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   }
   there->set_drain(order);
   const bool is_same = order == before && !ends_shutdown && changes.empty();
-  const FailoverFacts facts = failover_facts(call);
+  FailoverFacts facts = failover_facts(call);
+  // Its user has been told that such a host can be rebooted, so it may go down at any moment.
+  for (const HostFacts& other : hosts) {
+    if (value_or(stored.drained, other.id).for_reboot && facts.absences[other.id].empty())
+      facts.absences[other.id] = other.name + " is drained for a reboot";
+  }
   const std::string quorum_loss =
       request.undo() || hosts.size() == 1 ? "" : facts.quorum_loss_without({host->id});
   unknown.set_quorum_loss(quorum_loss);
