@@ -41,6 +41,12 @@ bool piles_up(Context& ctx, const Instance& instance, const HostView& chosen, co
          has_other_user(ctx, instance, chosen.id);
 }
 
+// True for an instance above the minimum of an autoscaled role, whose clients wait for it.
+bool is_added_for_load(const Subject& s) {
+  const auto& policy = s.desired.resource->role(s.instance.roles.front()).autoscale;
+  return policy && s.instance.positions.front() > policy->min;
+}
+
 }  // namespace
 
 bool has_transfer_failed(const Context& ctx, const Subject& s, const std::string& image,
@@ -184,8 +190,8 @@ Decision ImageDistribution::fetch_for_start(const Subject& s, const PlacementReq
 
 Decision ImageDistribution::fetch_for_balance(const Subject& s, const PlacementRequest& request,
                                               const HostView& chosen) {
-  const bool is_new_single_vm = request.spares_standbys && s.desired.instances.size() == 1;
-  if (!(has_local_data(s.instance) || is_new_single_vm) || !s.copies.disks.empty() ||
+  const bool can_wait = request.spares_standbys && !is_added_for_load(s);
+  if (!(has_local_data(s.instance) || can_wait) || !s.copies.disks.empty() ||
       request.towards == chosen.id)
     return Decision::pass();
   const HostView* to = choose_host_for_image_copy(request, ctx_.ledger());

@@ -59,10 +59,10 @@ class ImageDistribution {
   Decision fetch_for_start(const Subject& s, const PlacementRequest& request,
                            const Reason& unplaced);
   // Sends the image to a better host than `chosen`, and makes the instance wait for it. This
-  // applies to an instance without a disk whose data will bind it to its first host, and to the new
-  // VM of a single-VM resource. A host is better if it has fewer instances of the role, or if it
-  // has more free memory and another resource already uses the image on `chosen`. Passes once that
-  // transfer has failed.
+  // applies to an instance without a disk whose data will bind it to its first host, and to one
+  // that has never run, unless autoscaling has added it. A host is better if it has fewer instances
+  // of the role, or if it has more free memory and another resource already uses the image on
+  // `chosen`. Passes once that transfer has failed.
   Decision fetch_for_balance(const Subject& s, const PlacementRequest& request,
                              const HostView& chosen);
   // Sends the image to the host of the instance's disk or replica, if the VM needs nothing else to
