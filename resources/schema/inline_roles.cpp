@@ -46,7 +46,7 @@ const RoleFields& role_fields() {
     add(FieldKind::command, {"start", "health_check", "stop", "drain", "metrics"});
     add(FieldKind::command, {"pre_backup", "post_backup", "prepare_standby"});
     add(FieldKind::list, {"after", "subscribe"});
-    add(FieldKind::word, {"max_attempts", "allow_partial", "warm_start"});
+    add(FieldKind::word, {"max_attempts", "allow_reset", "allow_partial", "warm_start"});
     add(FieldKind::edges, {"member_of"});
     add(FieldKind::outputs, {"outputs"});
     add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});

@@ -513,8 +513,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
       }
     }
     const auto checks = manifests::parse_yaml_tree(value_or(files, checks_file), checks_file);
-    for (RoleType& role : type.roles)
-      read_check_from_host(checks.root.find(role.name.value), role, fields);
+    for (RoleType& role : type.roles) apply_manifest_checks(checks.root, role, fields.diagnostics);
     read_relations(root, type, fields);
     reject_cycles(type, *roles, fields);
   }

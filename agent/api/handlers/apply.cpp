@@ -51,6 +51,7 @@
 #include "resources/reconciler/instances/size_changes.hpp"
 #include "resources/reconciler/rebalance.hpp"
 #include "resources/scheduler/check_routes.hpp"
+#include "resources/schema/checks/host_checks.hpp"
 #include "resources/storage/image_users.hpp"
 
 namespace cierzo::api {
@@ -686,6 +687,13 @@ Verdict judge_admission(const Admission& admission, const election::Catalog& cat
   for (const DesiredResource& desired : admission.made.resources) {
     if (const std::string why = why_policy_needs_upgrade(catalog, *desired.resource); !why.empty())
       return refused(refusal, {why});
+    if (election::format_level(catalog) < tuned_checks_level && desired.type &&
+        tunes_checks(*desired.type)) {
+      return refused(refusal,
+                     {desired.resource->name.value +
+                      ": allow_reset and the timing of a type's health check need a higher "
+                      "format level; upgrade all hosts, and run: agentctl cluster upgrade"});
+    }
     if (const std::string user = find_free_login(*desired.resource);
         !user.empty() && election::format_level(catalog) < free_logins_level) {
       return refused(refusal, {desired.resource->name.value + ": the user name '" + user +

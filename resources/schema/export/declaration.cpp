@@ -13,6 +13,7 @@
 #include "resources/desired/role_overrides.hpp"
 #include "resources/desired/secrets.hpp"
 #include "resources/model/attribute_table.hpp"
+#include "resources/schema/checks/host_checks.hpp"
 #include "resources/schema/kinds/kinds.hpp"
 #include "resources/schema/lab/lab_parser.hpp"
 #include "resources/schema/network/interfaces.hpp"
@@ -356,6 +357,7 @@ Hash declared_attributes(const Resource& resource, const Type& type) {
     }
     if (const YamlNode* check = checks.root.find(role.name.value))
       put(fields, "health_check", inline_value(*check, type));
+    if (checks.root.find(reset_key(role.name))) put(fields, "allow_reset", plain("false"));
     if (type.has_seats) drop_seat_fields(fields, resource);
     put(type.has_seats ? lab_roles : to, role.name.value,
         role_value(std::move(fields), resource, role));

@@ -84,7 +84,7 @@ TEST(Export, KeepsChannelsAndChecksFromTheHost) {
   a:
     ensure: running
     server: {ip: 10.0.0.2, image: a, health_check: {http: {}, failure_threshold: 5}}
-    balancer: {ip: 10.0.0.1, image: a, health_check: {tcp: 80}}
+    balancer: {ip: 10.0.0.1, image: a, health_check: {tcp: 80}, allow_reset: false}
     database: [10.0.0.3, a]
 )");
 }

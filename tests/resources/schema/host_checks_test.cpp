@@ -5,6 +5,7 @@
 #include "resources/desired/guest_needs.hpp"
 #include "resources/guest/dhcp_reply.hpp"
 #include "resources/scheduler/check_routes.hpp"
+#include "resources/schema/checks/host_checks.hpp"
 #include "tests/resources/read.hpp"
 
 namespace cierzo::test::host_checks_test {
@@ -81,6 +82,37 @@ TEST(HostCheckSyntax, AManifestReplacesTheCheckOfABuiltInRole) {
   EXPECT_TRUE(read.own_type->role({"server"})->has_host_check());
   EXPECT_FALSE(read.own_type->role({"balancer"})->has_host_check());
   EXPECT_TRUE(only_message(web("ls")).starts_with("m.yaml:6:52: web.a.server.health_check: must"));
+}
+
+TEST(HostCheckSyntax, AManifestTimesTheCheckOfABuiltInRoleAndForbidsItsReset) {
+  const auto slurm = [](const std::string& fields) {
+    return read_manifest(
+        "slurm:\n  a:\n    ensure: running\n    compute: [10.0.0.1, a]\n"
+        "    head: {ip: 10.0.0.2, image: a, " +
+            fields + "}\n",
+        "m.yaml");
+  };
+  const Read read = slurm("health_check: {timeout: 1m, failure_threshold: 9}, allow_reset: no");
+  ASSERT_TRUE(read.resource && read.own_type);
+  const RoleType &head = *read.own_type->role({"head"}),
+                 &compute = *read.own_type->role({"compute"});
+  EXPECT_EQ(head.check->timeout, std::chrono::minutes(1));
+  EXPECT_EQ(head.check->failures, 9);
+  EXPECT_EQ(std::tie(head.check->script, head.check->every),
+            std::tie(compute.check->script, compute.check->every));
+  EXPECT_FALSE(head.allow_reset);
+  EXPECT_TRUE(compute.allow_reset);
+  EXPECT_TRUE(tunes_checks(*read.own_type));
+  EXPECT_FALSE(tunes_checks(slurm("health_check: {tcp: 22}").own_type.value()));
+  EXPECT_FALSE(slurm("allow_reset: true").own_type);
+  EXPECT_TRUE(only_message(slurm("allow_reset: never")).contains("must be true or false"));
+  EXPECT_TRUE(only_message(slurm("health_check: {timout: 1m}")).contains("timeout"));
+  EXPECT_TRUE(
+      only_message(slurm("health_check: {run: ls}")).contains("the type defines the commands"));
+  EXPECT_FALSE(read_appliance("health_check: x, allow_reset: false")
+                   .own_type.value()
+                   .roles.at(0)
+                   .allow_reset);
 }
 
 TEST(ChannelNone, LeavesTheNetworkToTheImage) {
