@@ -34,8 +34,14 @@ bool is_stopped_by_user(const api::InstanceRow& instance) {
   return parse_reason_code(instance.reason_code()) == ReasonCode::stopped_by_user;
 }
 
-bool is_unobserved(const api::InstanceRow& instance) {
-  return parse_reason_code(instance.reason_code()) == ReasonCode::guest_unobserved;
+bool has_service_problem(const api::InstanceRow& instance) {
+  return parse_reason_code(instance.reason_code()) == ReasonCode::service_problem;
+}
+
+// True if the reason is something that no wait changes, and that does not fail a command.
+bool needs_warning(const api::InstanceRow& instance) {
+  return has_service_problem(instance) ||
+         parse_reason_code(instance.reason_code()) == ReasonCode::guest_unobserved;
 }
 
 // True when cloud-init has failed, or the guest has not come up within its boot_timeout.
@@ -86,6 +92,15 @@ bool is_at_goal(const api::InstanceRow& instance, Ensure goal) {
          (!instance.has_replication() || instance.replication().state() == api::SyncState::in_sync);
 }
 
+bool has_only_service_problems(const api::ResourceRow& resource, Ensure goal) {
+  return goal == Ensure::running && has_goal(resource, goal) &&
+         resource.state() == api::ResourceState::degraded &&
+         std::ranges::any_of(resource.instances(), has_service_problem) &&
+         std::ranges::all_of(resource.instances(), [goal](const api::InstanceRow& instance) {
+           return is_at_goal(instance, goal);
+         });
+}
+
 // How long a stop waits for a lost host, which may only have a glitch.
 constexpr Duration lost_host_timeout = std::chrono::seconds(10);
 
@@ -116,9 +131,8 @@ void Progress::update_repairs(const api::InstanceRow& instance, std::vector<std:
   lines.push_back("warning: " + instance.last_repair());
 }
 
-void Progress::update_unobserved(const api::InstanceRow& instance,
-                                 std::vector<std::string>& lines) {
-  if (!is_unobserved(instance)) return;
+void Progress::update_warning(const api::InstanceRow& instance, std::vector<std::string>& lines) {
+  if (!needs_warning(instance)) return;
   const std::string text = shown_name(instance) + ": " + instance.reason();
   if (std::ranges::contains(warnings_, text)) return;
   warnings_.push_back(text);
@@ -174,7 +188,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   for (const api::InstanceRow& instance : resource.instances()) {
     update_repairs(instance, lines);
     std::string& last = states_[instance.name()];
-    const std::string reason = is_unobserved(instance) ? "" : notable_reason(instance);
+    const std::string reason = needs_warning(instance) ? "" : notable_reason(instance);
     // The first state is no transition if it is the goal, or if the VM is just about to be started.
     const bool unremarkable = is_at_goal(instance, goal) ||
                               (instance.state() == api::InstanceState::pending && reason.empty());
@@ -190,7 +204,7 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
     if (goal == Ensure::running) update_disk(instance, lines);
     update_standby(instance, lines);
     update_slow_boot(instance, elapsed, lines);
-    if (goal == Ensure::running) update_unobserved(instance, lines);
+    if (goal == Ensure::running) update_warning(instance, lines);
     ++total_;
     done_ += is_at_goal(instance, goal) ? 1 : 0;
   }
@@ -200,9 +214,8 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   // The resource's state decides, because it also covers health checks, drains and stray VMs.
   const bool boots_standby =
       needs_replicas_ && std::ranges::any_of(resource.instances(), awaits_standby);
-  if ((has_reached(resource, goal) && !boots_standby) ||
-      (!needs_replicas_ && lacks_only_replicas(resource)))
-    return;
+  const bool is_done = has_reached(resource, goal) || has_only_service_problems(resource, goal);
+  if ((is_done && !boots_standby) || (!needs_replicas_ && lacks_only_replicas(resource))) return;
   open_[resource.name()] = {
       boots_standby ? "waiting for a standby to boot" : api::word(resource.state()),
       resource.instances()};

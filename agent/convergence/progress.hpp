@@ -59,7 +59,7 @@ class Progress {
   };
 
   void update_repairs(const api::InstanceRow& instance, std::vector<std::string>& lines);
-  void update_unobserved(const api::InstanceRow& instance, std::vector<std::string>& lines);
+  void update_warning(const api::InstanceRow& instance, std::vector<std::string>& lines);
   void update_slow_boot(const api::InstanceRow& instance, Duration elapsed,
                         std::vector<std::string>& lines);
   void update_disk(const api::InstanceRow& instance, std::vector<std::string>& lines);

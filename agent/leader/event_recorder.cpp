@@ -53,6 +53,7 @@ std::string describe_impairment(const ResourceStatus& resource) {
       causes.push_back(name + " cannot start");
     } else if (instance.is_faulty || instance.reason.code == ReasonCode::resize_blocked ||
                instance.reason.code == ReasonCode::cloud_init_failed ||
+               instance.reason.code == ReasonCode::service_problem ||
                instance.reason.code == ReasonCode::health_check_unknown) {
       causes.push_back("of " + name + ": " + instance.reason.text);
     } else if (instance.host && instance.redundancy && instance.redundancy->blocked) {

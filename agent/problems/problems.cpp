@@ -469,7 +469,8 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
       code == ReasonCode::out_of_space || code == ReasonCode::rescue)
     return true;
   if (code == ReasonCode::cloud_error || code == ReasonCode::guest_unresponsive ||
-      code == ReasonCode::health_check_unknown || code == ReasonCode::cloud_init_failed) {
+      code == ReasonCode::health_check_unknown || code == ReasonCode::cloud_init_failed ||
+      code == ReasonCode::service_problem) {
     return true;
   }
   // An instance that only waits for other instances or for a launch is fine.

@@ -37,6 +37,7 @@ void describe(Table<RoleObserved>& table) {
   table.add("outputs", &RoleObserved::outputs);
   table.add("passing_since", &RoleObserved::passing_since, age);
   table.add("unchecked", &RoleObserved::unchecked);
+  table.add("problem", &RoleObserved::problem);
   table.add("load", &RoleObserved::load, not_negative);
   table.add("metrics", &RoleObserved::metrics,
             not_negative | at_most(static_cast<std::int64_t>(metric_value_max)));

@@ -623,7 +623,7 @@ void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progr
   }
   if (const auto monitor = context_.guest_monitor())
     record_script_result(*monitor, run, outcome.ok());
-  event_ = read_event(progress.last_lines);
+  event_ = read_tagged_line(progress.last_lines, event_tag);
   finish(std::move(outcome));
 }
 

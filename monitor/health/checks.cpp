@@ -195,6 +195,7 @@ void Checks::evaluate(Monitored& monitored, const Result& result, Time now) {
     monitored.passing_since.reset();
   } else {
     monitored.failures = 0;
+    monitored.problem = result.problem;
     if (!monitored.passing_since) monitored.passing_since = now;
   }
   if (monitored.flapping ? monitored.results.alike(results_alike)
@@ -232,6 +233,7 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
     observed.failures = monitored.flapping ? 0 : monitored.failures;
     observed.restarts = monitored.restarts;
     observed.error = monitored.error;
+    observed.problem = monitored.health == Health::passing ? monitored.problem : "";
     observed.unchecked = monitored.unchecked;
     observed.passing_since = monitored.passing_since.value_or(Time{});
   }

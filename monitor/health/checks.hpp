@@ -33,7 +33,8 @@ class Checks {
     // `excused` is a failure whose cause may lie outside the guest. Several in a row make the
     // role's health unknown.
     enum class Kind { passed, failed, unanswered, excused } kind = Kind::unanswered;
-    std::string text;  // The last lines of its output.
+    std::string text;       // The last lines of its output.
+    std::string problem{};  // See RoleObserved::problem.
   };
 
   // Replaces the checks. A role that remains keeps its history. All checks are due at once.
@@ -92,9 +93,10 @@ class Checks {
     bool flapping = false;
     Results results{};
     std::optional<Time> passing_since{};
-    Time grace_until{};   // The end of startup_grace; zero once the check has passed.
-    std::string error{};  // The last error while the role is failing or flapping.
-    int excused = 0;      // Consecutive results of that kind.
+    Time grace_until{};     // The end of startup_grace; zero once the check has passed.
+    std::string error{};    // The last error while the role is failing or flapping.
+    std::string problem{};  // That of the last check that passed.
+    int excused = 0;        // Consecutive results of that kind.
     bool unchecked = false, has_passed = false;
     std::optional<Time> starting_since{};  // Set while the role gets extra checks.
     std::optional<Time> extra_due{};

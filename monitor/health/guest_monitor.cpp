@@ -261,6 +261,7 @@ void GuestMonitor::handle_check_result(const RoleName& role, const GuestProgress
     probe_due_ = executor_.now();
   } else if (progress.exit_code == 0) {
     result.kind = Checks::Result::Kind::passed;
+    result.problem = quote_output(brief(read_tagged_line(progress.last_lines, problem_tag)));
   } else {
     result.kind = Checks::Result::Kind::failed;
     if (was_killed(progress)) {
@@ -330,7 +331,7 @@ void GuestMonitor::finish_check(const RoleName& role, const Checks::Result& resu
     checks_.describe(roles);
     const RoleObserved& seen = roles[role];
     return std::tuple(seen.health, seen.failures, seen.restarts, seen.unchecked,
-                      are_all_roles_stably_healthy());
+                      seen.problem.empty(), are_all_roles_stably_healthy());
   };
   const auto before = reported();
   checks_.record_check_result(role, result, executor_.now());

@@ -636,6 +636,8 @@ class Reporter {
             "the health check of " + name.value + " has not passed yet" +
                 (seen.error.empty() ? "" : ": " + brief(seen.error)));
       }
+      if (healthy && !seen.problem.empty())
+        add(ReasonCode::service_problem, name.value + " reports: " + seen.problem);
       if (healthy) continue;
       if (!add_failure("start script of " + name.value, seen.start) &&
           seen.health == Health::failing && !std::exchange(check_described, false)) {
@@ -711,7 +713,13 @@ class Reporter {
     if (wrong + unknown + impaired > 0) return ResourceState::degraded;
     if (stopped > 0 && stopped == status.instances.size()) return ResourceState::stopped;
     const bool done = serving + stopped == status.instances.size() && unfinished == 0;
-    return done ? ResourceState::running : ResourceState::converging;
+    if (!done) return ResourceState::converging;
+    // Such a problem shows only now, so that a command can tell when its own work has ended.
+    const auto has_problem = [](const InstanceStatus& instance) {
+      return instance.reason.code == ReasonCode::service_problem;
+    };
+    return std::ranges::any_of(status.instances, has_problem) ? ResourceState::degraded
+                                                              : ResourceState::running;
   }
 
   // True when the instance has failed, is unhealthy, or lacks something that waiting does not

@@ -655,14 +655,13 @@ std::optional<int> read_load(std::string_view printed) {
   return load;
 }
 
-std::string read_event(std::string_view printed) {
-  constexpr std::string_view key = "cierzo-event: ";
-  std::string event;
+std::string read_tagged_line(std::string_view printed, std::string_view tag) {
+  std::string text;
   std::istringstream lines{std::string(printed)};
   for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with(key)) event = line.substr(key.size());
+    if (line.starts_with(tag)) text = line.substr(tag.size());
   }
-  return event;
+  return text;
 }
 
 ProbeResult read_probe(std::string_view printed) {

@@ -52,8 +52,9 @@ namespace cierzo {
 // rebooted since it was configured.
 [[nodiscard]] std::string role_script(const RunScript& run, const Volumes& volumes = {});
 
-// Returns TEXT from the last line "cierzo-event: TEXT" in the output of a role's script, or "".
-[[nodiscard]] std::string read_event(std::string_view printed);
+// Returns the rest of the last line that begins with the tag in a script's output, or "".
+[[nodiscard]] std::string read_tagged_line(std::string_view printed, std::string_view tag);
+inline constexpr std::string_view event_tag = "cierzo-event: ", problem_tag = "cierzo-problem: ";
 
 // Returns the command that runs a role's script with its input. The other arguments are members of
 // GuestCommand.

@@ -76,6 +76,8 @@ struct RoleObserved {
   MetricValues metrics{};  // The recent output of `metrics`, with the rates of its counters.
   // The role's health check says nothing about the guest now, as without a route. `error` says why.
   bool unchecked = false;
+  // A fault that the passing health check has named, because no restart would repair it.
+  std::string problem{};
 };
 
 // A member that a role of this guest has added with `join` and not yet removed with `leave`. The

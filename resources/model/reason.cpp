@@ -60,6 +60,7 @@ constexpr std::pair<ReasonCode, std::string_view> reason_names[] = {
     {ReasonCode::resize_blocked, "resize_blocked"},
     {ReasonCode::hardware_refused, "hardware_refused"},
     {ReasonCode::cloud_init_failed, "cloud_init_failed"},
+    {ReasonCode::service_problem, "service_problem"},
     {ReasonCode::circuit_breaker_open, "circuit_breaker_open"},
     {ReasonCode::mass_failure, "mass_failure"},
     {ReasonCode::boot_grace_period, "boot_grace_period"},

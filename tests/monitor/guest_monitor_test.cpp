@@ -20,13 +20,14 @@ class FreezingChannel : public GuestChannel {
   }
   GuestProgress command_progress(const InstanceName& /*name*/,
                                  const GuestHandle& /*handle*/) override {
-    return {answer(), !freezes, exit_code, "boot first"};
+    return {answer(), !freezes, exit_code, output};
   }
   Outcome set_clock(const InstanceName& /*name*/) override { return answer(); }
   [[nodiscard]] bool is_freezing(const InstanceName& /*name*/) const override { return freezes; }
 
   bool freezes = false;
   int exit_code = 0;
+  std::string output = "boot first";
   int requests_during_freeze = 0;
 
  private:
@@ -85,6 +86,20 @@ TEST_F(SlowFreeze, TheGuestStaysReadyAndGetsNoRequest) {
   EXPECT_FALSE(monitor->agent_shows_life())
       << "only its address and disks can tell it from a crash";
   EXPECT_EQ(channel.requests_during_freeze, 0);
+}
+
+TEST_F(SlowFreeze, APassingCheckCanNameAProblem) {
+  const auto problem_after = [this](const std::string& output) {
+    channel.output = "boot first\n" + output;
+    executor.run_for(1min);
+    Observed vm;
+    monitor->describe(vm);
+    EXPECT_EQ(vm.roles[role].health, Health::passing);
+    return vm.roles[role].problem;
+  };
+  check_every_second(false);
+  EXPECT_EQ(problem_after("cierzo-problem: full\nother"), "‹full›");
+  EXPECT_EQ(problem_after("fine"), "");
 }
 
 TEST_F(SlowFreeze, AFailedCheckFromTheHostCountsOnlyAfterTheThaw) {

@@ -254,6 +254,18 @@ TEST(ProgressTest, AFailedBootEndsTheWaitAlthoughOtherInstancesServe) {
   }
 }
 
+TEST(ProgressTest, AProblemOfTheServiceIsAWarningOnceAllElseIsDone) {
+  for (const auto& [state, is_done] : {std::pair{"converging", false}, {"degraded", true}}) {
+    api::StatusView view = cluster(state, "running", "running");
+    merge(*view.mutable_resources(0)->mutable_instances(0),
+          "reason: 'it is full' reason_code: 'service_problem'");
+    Progress progress({{"mine", Ensure::running}});
+    EXPECT_EQ(progress.update(view, {}),
+              std::vector<std::string>{"warning: mine-one-1: it is full"});
+    EXPECT_EQ(progress.open().empty(), is_done);
+  }
+}
+
 TEST(ProgressTest, ACloudErrorIsShownAlthoughTheStateStays) {
   Progress progress({{"mine", Ensure::running}});
   api::StatusView view = cluster("converging", "starting", "running", "");
