@@ -98,6 +98,16 @@ def test_a_dead_or_hung_server_fails_at_most_one_request_per_client(shop, how):
     assert len(load.failures) <= load.clients, load.failures
 
 
+def test_a_database_that_refuses_writes_is_a_problem_and_is_not_restarted(shop):
+    database, cluster = shop.vm("database"), shop.cluster
+    process = database.shell("pidof mariadbd")
+    assert database.shell("mariadb -e 'SET GLOBAL read_only = 1'")[0] == 0
+    shop.wait(lambda: "MariaDB refuses writes" in cluster.agentctl(cluster.leader(), "status"), "status has the cause")
+    assert database.shell("mariadb -e 'SET GLOBAL read_only = 0'")[0] == 0
+    shop.wait(lambda: "shop: running" in cluster.agentctl(cluster.leader(), "status"), "the problem has ended")
+    assert database.shell("pidof mariadbd") == process
+
+
 def test_a_killed_database_restarts_without_losing_a_visit(shop):
     database = shop.vm("database")
     counted = visit(page())

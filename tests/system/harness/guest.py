@@ -13,7 +13,7 @@ from .waiting import SLOWDOWN, wait_until
 DOMAIN = """\
 <domain type={type}>
   <name>{name}</name>
-  <memory unit='MiB'>128</memory>
+  <memory unit='MiB'>{memory_mib}</memory>
   <os><type arch='x86_64' machine='q35'>hvm</type>
     <kernel>{kernel}</kernel><initrd>{initrd}</initrd><cmdline>{cmdline}</cmdline></os>
   <features><acpi/><apic/></features>
@@ -87,7 +87,7 @@ class Vm:
 class UnmanagedVm(Vm):
     """A VM that the test starts with virsh, on a new overlay of `image` in `directory`."""
 
-    def __init__(self, cluster, host, name, image="mini.qcow2", directory=None):
+    def __init__(self, cluster, host, name, image="mini.qcow2", directory=None, memory_mib=128):
         super().__init__(host, name)
         base = cluster.images / image
         settings = virtualization.sidecar(base)
@@ -96,7 +96,7 @@ class UnmanagedVm(Vm):
         kvm = cluster.virtualization == "kvm"
         xml = DOMAIN.format(
             type=quoteattr(cluster.virtualization), name=escape(name), kernel=settings["kernel"],
-            initrd=settings["initrd"], cmdline=escape(settings["cmdline"]),
+            initrd=settings["initrd"], cmdline=escape(settings["cmdline"]), memory_mib=memory_mib,
             cpu=quoteattr("host-passthrough" if kvm else "maximum"), disk=quoteattr(str(disk)))
         with tempfile.NamedTemporaryFile("w", suffix=".xml", dir=host.directory) as file:
             file.write(xml)

@@ -9,6 +9,7 @@ import functools
 import http.server
 import json
 import os
+import resource
 import shlex
 import socket
 import ssl
@@ -34,7 +35,7 @@ class WebGuest(UnmanagedVm):
     """A VM of the web image that runs the type's scripts."""
 
     def __init__(self, cluster, host, name, address):
-        super().__init__(cluster, host, name, image="web.qcow2")
+        super().__init__(cluster, host, name, image="web.qcow2", memory_mib=256)
         cluster.wait_until(self.answers, 60, "the guest agent answers")
         status, output = self.shell(f"ip address add {address}/16 dev eth0 && ip link set eth0 up")
         assert status == 0, output
@@ -142,6 +143,37 @@ def test_a_redis_that_answers_slowly_is_healthy(guests):
     assert back.script("database-check") == (0, "")
 
 
+def test_a_server_that_answers_slowly_is_healthy(guests):
+    front, _ = guests
+    httpd = "$(cat /run/cierzo-web-server.pid)"
+    assert front.shell(f"kill -STOP {httpd}; (sleep 4; kill -CONT {httpd}) </dev/null >/dev/null 2>&1 &")[0] == 0
+    assert front.script("server-check") == (0, "")
+
+
+def test_a_full_redis_is_a_problem_until_its_vm_has_more_memory(guests):
+    _, back = guests
+    keys = back.shell(f"{REDIS} dbsize")
+    assert back.shell(f"{REDIS} config set maxmemory 100kb") == (0, "OK\n")
+    status, output = back.script("database-check")
+    assert status == 0 and output.startswith("cierzo-problem: Redis refuses writes: OOM command not allowed")
+    # That limit now looks like the one of a smaller VM.
+    assert back.shell("sed -i 's/^maxmemory .*/maxmemory 100kb/' /etc/redis/cierzo.conf")[0] == 0
+    redis = back.shell("pidof redis-server")
+    assert back.script("database-check") == back.script("database-start") == (0, "")
+    assert page() and back.shell("pidof redis-server") == redis
+    assert back.shell(f"{REDIS} dbsize") == keys, "the check must store nothing"
+
+
+def test_a_database_on_a_full_disk_is_a_problem(guests):
+    _, back = guests
+    assert back.shell("mount -t tmpfs -o size=64k full /var/lib/redis")[0] == 0
+    try:
+        status, output = back.script("database-check")
+    finally:
+        back.shell("umount /var/lib/redis")
+    assert status == 0 and output.startswith("cierzo-problem: /var/lib/redis: No space left")
+
+
 def test_a_second_start_changes_nothing(guests):
     front, back = guests
     before = [guest.shell("pidof nginx; pidof redis-server; cat /run/cierzo-web-server.pid")
@@ -229,7 +261,9 @@ def test_a_prepared_database_has_its_data_and_the_current_password(guests, passw
 def test_a_hung_balancer_is_restarted(cluster, guests):
     front, _ = guests
     assert front.shell("killall -STOP nginx")[0] == 0
-    assert front.script("balancer-check")[0] == 1
+    check = script_text("web", "balancer-check")
+    assert front.shell(f"CIERZO_ATTRIBUTE_PORT=80 timeout 5 sh -c {shlex.quote(check)} >/dev/null 2>&1; exit $?")[0] \
+        in (124, 143), "only Cierzo's timeout ends the check"
     assert front.script("balancer-start")[0] == 0
     cluster.wait_until(page, 10, "the page is served")
 
@@ -306,6 +340,9 @@ class Application(http.server.BaseHTTPRequestHandler):
             self.wfile.write(self.rfile.readline().upper())
             self.close_connection = True
             return
+        if self.path == "/crash":
+            self.close_connection = True
+            return
         if self.path.startswith("/slow/"):
             self.slow_requests.append(self.path)
             time.sleep(int(self.path.rpartition("/")[2]))  # This is the slow application.
@@ -344,6 +381,29 @@ def test_the_balancer_passes_uploads_websockets_and_the_client(cluster, configur
         assert client.recv(1000).startswith(b"HTTP/1.1 101")
         client.sendall(b"hello\n")
         assert client.recv(1000) == b"HELLO\n"
+
+
+def test_a_broken_page_harms_no_other(configure):
+    assert configure() == (0, "")
+    for _ in range(5):
+        with pytest.raises(urllib.error.HTTPError, match="502"):
+            ask(f"http://{FRONT}/crash")
+        assert ask(f"http://{FRONT}/")
+
+
+def test_the_balancer_holds_ten_thousand_connections(guests, configure):
+    assert configure() == (0, "")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with contextlib.ExitStack() as stack:
+        clients = []
+        for _ in range(10_000):
+            clients.append(stack.enter_context(socket.create_connection((FRONT, 80), timeout=30)))
+            clients[-1].sendall(b"GET /cierzo/alive HTTP/1.1\r\nHost: shop\r\n\r\n")
+            assert clients[-1].recv(1000).startswith(b"HTTP/1.1 200"), \
+                guests[0].shell("free; dmesg | tail; tail /var/log/nginx/error.log")
+        assert ask(f"http://{FRONT}/")
+        assert guests[0].script("balancer-check")[0] == 0
+        assert metrics(guests[0], "balancer")["load"] >= len(clients)
 
 
 def test_a_slow_request_is_answered_and_never_repeated(configure):
