@@ -61,3 +61,24 @@ def queue(cluster, tmp_path_factory, request):
 
 class TestSlurm(Scenarios):
     """The common scenarios for Slurm."""
+
+    def test_a_node_that_slurm_has_drained_is_a_problem_and_no_capacity(self, queue):
+        cluster = queue.cluster
+        queue.scale(1)
+        queue.wait(lambda: queue.nodes() == {"queue-compute-1": queue.idle}, "one node is idle")
+        queue.head("scontrol update nodename=queue-compute-1 state=drain reason='SlurmdSpoolDir is full'")
+        queue.wait(lambda: "Slurm has drained queue-compute-1: SlurmdSpoolDir is full"
+                   in cluster.agentctl(cluster.leader(), "status"), "status names the node")
+        assert "queue: degraded" in cluster.agentctl(cluster.leader(), "status")
+        queue.head("cd /tmp; sbatch --exclusive --mem=200M --wrap true")
+        assert queue.script(queue.vm("head"), "slurm", "head-metrics", CIERZO_NAMES_COMPUTE="queue-compute-1",
+                            **queue.attributes()) == (0, "load=1\nrunning=1\npending=1\n")
+        cluster.agentctl(cluster.leader(), "scale", "queue", "compute=2", seconds=300)
+        queue.head(queue.enable)
+        queue.wait(lambda: "queue: running" in cluster.agentctl(cluster.leader(), "status"), "the problem has ended")
+
+    def test_a_clone_has_the_queue(self, queue):
+        cluster = queue.cluster
+        queue.head("cd /tmp; sbatch --hold --job-name=held --wrap true; " + queue.sync_command())
+        cluster.agentctl(cluster.leader(), "clone", "queue", "trial", "--yes", "--first-address", "10.77.3.20", seconds=600)
+        assert "held" in cluster.agentctl(cluster.leader(), "exec", "trial-head-1", "--", "squeue", "-h", "-o", "%j")

@@ -44,7 +44,7 @@ class Node:
         self.directory = directory
         texts = {"scontrol": SCONTROL, "squeue": SQUEUE, "slurmctld": DAEMON, "slurmd": DAEMON,
                  "chown": "", "chattr": "", "munge": "", "unmunge": "", "munged": "",
-                 "pidof": "exit 1",
+                 "pidof": "exit 1", "sinfo": 'cat "$DIRECTORY/drained" 2>/dev/null || true',
                  "start-stop-daemon": ""}
         for name, text in texts.items():
             (directory / name).write_text(f"#!/bin/sh\n{text}\n", encoding="utf-8")
@@ -145,11 +145,24 @@ def test_autoscaling_configures_all_nodes_so_that_scaling_restarts_nothing(slurm
 
 def test_the_head_reports_the_cpus_of_jobs_that_run_or_wait_for_nodes(slurm):
     assert slurm.run("head-metrics", "head") == (0, "load=0\nrunning=0\npending=0\n", [])
-    slurm.jobs("R 1 3 None\nPD 2 2 Resources\nPD 1 1 Nodes required for job are DOWN\n"
-               "PD 1 1 JobHeldUser\nPD 1 1 Dependency\nPD 9 9 PartitionNodeLimit\n")
+    slurm.jobs("R 1 3 OK cpu=3 None\nPD 2 2 OK cpu=2 Resources\nPD 1 1 OK cpu=1 Nodes required for job are DOWN\n"
+               "PD 1 1 OK cpu=1 JobHeldUser\nPD 1 1 OK cpu=1 Dependency\nPD 9 9 OK cpu=9 PartitionNodeLimit\n")
     assert slurm.run("head-metrics", "head", CIERZO_ATTRIBUTE_NODE_CPUS="4") == \
         (0, "load=2\nrunning=4\npending=9\n", [])
     assert slurm.run("head-metrics", "head", fail="squeue")[:2] == (1, "")
+
+
+@pytest.mark.parametrize("job, drained, expected", [
+    ("1 OK cpu=1,mem=230M,node=1 Resources", "", (1, 1)),
+    ("1 OK cpu=1,mem=0.50G,node=1 Resources", "", (4, 4)),
+    ("1 NO cpu=1,mem=230M,node=1 Resources", "", (4, 4)),
+    ("4 OK cpu=4,mem=920M,node=1 Licenses", "", (4, 0)),
+    ("1 OK cpu=1,mem=230M,node=1 Resources", "q-compute-2\nq-compute-9\n", (5, 1))])
+def test_the_demand_is_what_another_node_would_start(slurm, job, drained, expected):
+    slurm.jobs(f"R 1 {job}\nPD 1 {job}\n")
+    (slurm.directory / "drained").write_text(drained, encoding="utf-8")
+    output = slurm.run("head-metrics", "head", CIERZO_ATTRIBUTE_NODE_CPUS="4")[1]
+    assert output.endswith(f"running={expected[0]}\npending={expected[1]}\n")
 
 
 def test_the_head_removes_a_surplus_node_that_never_joined_unless_it_has_a_job(slurm):
