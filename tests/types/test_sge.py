@@ -75,3 +75,26 @@ class TestGridEngine(Scenarios):
         queue.wait(lambda: "once" not in queue.jobs(), "the second job has ended")
         assert not queue.process("once", 2)
         queue.finish("again", 1)
+
+    def test_a_job_runs_with_its_own_interpreter(self, queue):
+        shell = "#!/bin/sh\nhostname >/tmp/$JOB_NAME.done"
+        assert queue.vm("compute").shell(f"echo '{shell}' >/tmp/shell; chmod 755 /tmp/shell")[0] == 0
+        for name, text in (("own", "#!/tmp/shell"), ("plain", "hostname >/tmp/plain.done")):
+            queue.head(f"echo '{text}' >/tmp/{name}.sh")
+            submit = queue.submit(name, f"/tmp/{name}.sh", "queue-compute-1")
+            queue.head(f"su worker -c 'cd /tmp; {queue.client} {submit}'")
+            queue.cluster.wait_until(lambda: queue.done(name, 1), 90, f"the job {name} has finished", poll=1)
+
+    def test_tasks_beyond_the_limit_of_an_array_are_no_demand(self, queue):
+        queue.head(f"su worker -c 'cd /tmp; {queue.client} qsub -N array -t 1-100 -tc 1 -o /dev/null -j y -b y sleep 600'")
+        queue.wait(lambda: queue.script(queue.vm("head"), "sge", "head-metrics") ==
+                   (0, "load=0\nrunning=1\npending=0\n"), "only the running task counts")
+        queue.head("qdel -u worker")
+
+    def test_a_clone_runs_jobs(self, queue):
+        cluster = queue.cluster
+        cluster.agentctl(cluster.leader(), "clone", "queue", "trial", "--yes", "--first-address", "10.77.3.20", seconds=600)
+        cluster.agentctl(cluster.leader(), "exec", "trial-head-1", "--", "su", "worker", "-c",
+                         f"cd /tmp; {queue.client} qsub -sync y -o /dev/null -j y -b y true", seconds=120)
+        hosts = cluster.agentctl(cluster.leader(), "exec", "trial-head-1", "--", "sh", "-c", f"{queue.client} qconf -sel")
+        assert hosts.split() == ["trial-compute-1", "trial-compute-2"]
