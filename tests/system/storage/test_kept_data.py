@@ -64,7 +64,7 @@ def test_the_schedule_saves_a_removed_vm_and_the_writes_before_a_stop(cluster):
 
     def saved(vm):
         file = cluster.directory / f"{vm}.saved"
-        backups.backup(cluster, "extract", vm, "/work", file)
+        backups.backup(cluster, "extract", "kv", f"{vm}:/work", file)
         return file.read_text(encoding="utf-8").strip()
 
     backups.add_repository(cluster, "nas", cluster.directory / "nas")
