@@ -136,7 +136,7 @@ class TreeBuilder : public YAML::EventHandler {
     YamlNode node;
     YAML::anchor_t anchor{YAML::NullAnchor};
     std::set<std::string> keys{};  // A mapping's keys, to find duplicates.
-    bool is_block{false};          // It has no brackets.
+    bool is_block{false};          // The collection is written without brackets.
     bool key_read{false};          // The next event is the value of `key`.
     bool key_rejected{false};      // The value of `key` is dropped.
     bool merges{false};            // The value of `key` is merged, because the key is `<<`.

@@ -95,7 +95,7 @@ class Checks {
     std::optional<Time> passing_since{};
     Time grace_until{};     // The end of startup_grace; zero once the check has passed.
     std::string error{};    // The last error while the role is failing or flapping.
-    std::string problem{};  // That of the last check that passed.
+    std::string problem{};  // The problem that the last passing check has named.
     int excused = 0;        // Consecutive results of that kind.
     bool unchecked = false, has_passed = false;
     std::optional<Time> starting_since{};  // Set while the role gets extra checks.

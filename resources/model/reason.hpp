@@ -71,7 +71,7 @@ enum class ReasonCode {
   resize_blocked,  // The VM serves, but cannot get its new sizes.
   hardware_refused,  // The VM has got its new memory or vCPUs, but its guest does not use them.
   cloud_init_failed,  // The guest runs, but lacks a part of its setup.
-  service_problem,  // RoleObserved::problem
+  service_problem,  // A passing health check has named a fault of the service.
   circuit_breaker_open,
   // Mass-failure protection prevents the failover. (rule 19: mass-failure protection)
   mass_failure,
